@@ -47,7 +47,8 @@ struct ControlReferenceTests {
             _ = RequestTable.read(&fields, payloads: [])
             let listed = Set((documented[operation[...]] ?? []).map(String.init))
             // The cells of these also name the members of a field, or one of its values.
-            let isNested = ["probe", "values.import", "subscribe"].contains(operation)
+            let isNested = ["probe", "values.import", "values.acknowledgeMany", "subscribe"]
+                .contains(operation)
             #expect(
                 isNested ? listed.isSuperset(of: fields.known) : listed == Set(fields.known),
                 "\(operation)"

@@ -154,6 +154,33 @@ struct DamagedDiskTests {
         #expect(output.contains("cannot be stored") && output.contains("\ntea\n"), "\(output)")
     }
 
+    @Test(
+        "a node goes on when its disk has less space than its state",
+        .enabled(if: system("unshare -rm true") == 0, "needs mount namespaces")
+    )
+    func nearlyFull() throws {
+        let home = try Home()
+        defer { home.remove() }
+        let value = String(repeating: "x", count: 4000)
+        let rows = (0..<2500).map { #"{"key":"k\#($0)","value":"\#($0)\#(value)"}"# }
+        try #"{"values":[\#(rows.joined(separator: ","))]}"#.write(
+            toFile: home.folder + "/in.json",
+            atomically: true,
+            encoding: .utf8
+        )
+        let script = """
+            mkdir -p state; mount -t tmpfs -o size=80m,mode=700 none state; trap "huddle down" EXIT
+            \(Self.up) --room den; huddle values import in.json; huddle down; \(Self.up)
+            huddle values set note first; cat /dev/zero >state/filler || true
+            while huddle values set note \(value); do [ $SECONDS -lt 60 ]; done
+            truncate -s -4M state/filler
+            until huddle values set note last; do [ $SECONDS -lt 90 ]; sleep 0.05; done
+            huddle down; \(Self.up); huddle values get note; huddle values list | grep -c xxx
+            """
+        let output = try home.shell(script, under: "unshare -rm")
+        #expect(output.contains("\nlast\n2500\n"), "\(output.suffix(300))")
+    }
+
     @Test("a leader whose disk hangs steps aside, says why, and returns")
     func hung() throws {
         let room = try Household(["ada", "bob", "cy"])

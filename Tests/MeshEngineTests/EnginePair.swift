@@ -110,7 +110,7 @@ final class EngineWorld {
         for report in node.readers.consume(events, now: now) {
             command(index, .messaging(.report(report)))
         }
-        for case .store(let write) in events { command(index, .stored(write.id, isStored: true)) }
+        for case .store(let write) in events { command(index, .stored(write.id, .stored)) }
     }
 
     func command(_ index: Int, _ command: MeshEngine.Command) {

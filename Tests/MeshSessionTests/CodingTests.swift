@@ -70,6 +70,10 @@ import Testing
                 DecisionBasis(.start, allowsAppends: true)
             ),
             .declineHosting,
+            .acknowledgeConflicts([
+                ConflictReceipt(Conflict.ID(Bench.session, .machine, "k"), lostCount: 2)
+            ]),
+            .listUndoneCommands([ValueEdit(key: "7-1", value: [1])]),
             .setPolicy(.majority(survivor: .seconds(5)), isChange: true),
             .appendCommands(CommandBatch(writer: 7, previous: 9, payloads: [[], [1]])),
             .importValues(3, .begin(isReplacing: true)),
@@ -160,7 +164,7 @@ import Testing
             numbers == [0x01] + Array(0x10...0x1b) + Array(0x20...0x2d)
                 + [
                     0x30, 0x31, 0x32, 0x33, 0x38, 0x40, 0x101, 0x102, 0x103, 0x104, 0x105, 0x106,
-                    0x107,
+                    0x107, 0x408, 0x409,
                 ]
         )
         #expect(Set(Self.commands.map(\.type)) == Set(CommandType.allCases))

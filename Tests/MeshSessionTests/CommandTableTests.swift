@@ -170,6 +170,14 @@ import Testing
             .accepted,
             .accepted
         ),
+        row(.acknowledgeConflicts([]), noSession: .accepted, .accepted, .accepted, .accepted),
+        row(
+            .listUndoneCommands([]),
+            noSession: .refused(.noSuchSession),
+            .refused(.notJoined),
+            .accepted,
+            .accepted
+        ),
         row(.releaseLock(number: 1), noSession: .accepted, .accepted, .accepted, .accepted),
         row(
             .setPolicy(.available, isChange: true),

@@ -26,10 +26,10 @@ struct LogMachineTests {
         )
     }
 
-    private func patch(of loser: Bench, into winner: Bench) -> [UInt8] {
+    private func plan(of loser: Bench, into winner: Bench) -> MergePlan {
         winner.room.plan(
             LosingBranch(base: nil, state: loser.room, members: [Bench.c], buried: [], commands: [])
-        ).patch
+        )
     }
 
     @Test("a released version's snapshot and merge patch with a state machine are read whole")
@@ -41,7 +41,8 @@ struct LogMachineTests {
             winner.apply(command(0, of: 1))
             loser.apply(command(0, of: 2))
             return [
-                ("snapshot", winner.room.snapshot()), ("patch", patch(of: loser, into: winner)),
+                ("snapshot", winner.room.snapshot()),
+                ("patch", plan(of: loser, into: winner).patch),
             ]
         }
         #expect(!recordings.isEmpty)
@@ -77,7 +78,7 @@ struct LogMachineTests {
         #expect(bench.apply(command(96)) == .done)
     }
 
-    @Test("merges add up to 3 MiB, and count the rest as lost")
+    @Test("merges add every command, although writers must stop at 1.5 MiB")
     func overflowingMerges() throws {
         let sides = (1...3 as ClosedRange<UInt64>).map { writer in
             var bench = opened()
@@ -88,10 +89,12 @@ struct LogMachineTests {
         }
         var winner = sides[0]
         for loser in sides[1...] {
-            winner.room.merge(patch(of: loser, into: winner), buried: [], at: winner.last)
+            let plan = plan(of: loser, into: winner)
+            for page in plan.pages { winner.room.stage(page, at: winner.last) }
+            winner.room.merge(plan.patch, buried: [], at: winner.last)
         }
-        #expect(winner.current?.log.nextIndex == 192)
-        #expect(winner.current?.log.machine?.losses.map(\.count) == [78])
+        #expect(winner.current?.log.nextIndex == 270)
+        #expect(winner.current?.log.machine?.losses.isEmpty == true)
         let snapshot = winner.room.snapshot()
         var copy = Bench().room
         try copy.restore(from: snapshot.raw)
@@ -108,7 +111,7 @@ struct LogMachineTests {
         if hasOwnCommand { winner.apply(command(0, of: 2)) }
         for number: UInt64 in 0..<3 { loser.apply(command(number)) }
         for (bytes, isPatch) in [
-            (patch(of: loser, into: winner), true), (loser.room.snapshot(), false),
+            (plan(of: loser, into: winner).patch, true), (loser.room.snapshot(), false),
         ] {
             for index in bytes.indices {
                 for value: UInt8 in [0, 1, 0xff] {

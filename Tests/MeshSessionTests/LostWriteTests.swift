@@ -39,13 +39,12 @@ import Testing
         #expect(listed(try split.merge().room) == Array(0..<10) + [255])
     }
 
-    @Test func fullListKeepsItsValuesAndAddsTheCountsOfBothBranches() throws {
+    @Test func largeListsOfBothBranchesAreKeptWhole() throws {
         var split: Split = try split(after: 0..<66, size: Limits.valueBytes)
         try lose(66..<69, size: Limits.valueBytes, in: &split.winner)
         try lose(69..<71, size: Limits.valueBytes, in: &split.loser)
         let room: RoomState = try split.merge().room
-        #expect(listed(room) == Array(0..<63) + [255])
-        #expect(room.conflicts.unlisted == 8)
+        #expect(listed(room) == Array(0..<71) + [255])
     }
 
     @Test func acknowledgmentDoesNotCoverLaterLossesOfTheOtherBranch() throws {

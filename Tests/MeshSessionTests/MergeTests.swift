@@ -1,8 +1,8 @@
-import MeshSession
 import MeshWire
 import Testing
 
 @testable import MeshConsensus
+@testable import MeshSession
 
 @Suite("Merge of two branches, datum by datum — 30-consensus §9") struct MergeTests {
     /// Two branches of a room: A and B win, C loses.
@@ -310,9 +310,7 @@ import Testing
         #expect(room.conflicts.conflicts.isEmpty)
     }
 
-    @Test(
-        "the winner's writes are listed if the session's last participant left on the losing side"
-    )
+    @Test("the winner's writes keep a session whose last participant left on the losing side")
     func writtenAfterTheLastLeft() throws {
         var split = Split {
             $0.apply(.startSession(.init(activity: .chess)), session: Bench.other)
@@ -323,8 +321,19 @@ import Testing
         }
         split.loser.apply(.endSession(isExpiry: false), session: Bench.other, by: Bench.c)
         let room = try split.merge().room
-        #expect(room.session(Bench.other) == nil)
-        #expect(room.conflicts.conflicts.flatMap(\.lost).map(\.content) == [.bytes([1])])
+        #expect(room.session(Bench.other)?.values["k"]?.content == .bytes([1]))
+        #expect(room.session(Bench.other)?.participants.isEmpty == true)
+        #expect(room.conflicts.conflicts.map(\.subject) == [.ending])
+    }
+
+    @Test("a session that the loser began again without a payload is no conflict")
+    func blankActivity() throws {
+        var split = Split { _ in }
+        let blank = Activity(identifier: Activity.chess.identifier, payload: [])
+        split.loser.apply(.join(nonce: 0), by: Bench.c)
+        split.winner.apply(.startSession(.init(activity: .chess)), session: Bench.other)
+        split.loser.apply(.startSession(.init(activity: blank)), session: Bench.other, by: Bench.c)
+        #expect(try split.merge().room.conflicts.isEmpty)
     }
 
     @Test("activity and lead are the winner's; a lost activity is a conflict")
@@ -339,7 +348,7 @@ import Testing
         #expect(room.conflicts.conflicts.map(\.subject) == [.activity])
     }
 
-    @Test("a merge whose conflicts are large stays small enough to be sent, and counts the rest")
+    @Test("a merge whose conflicts are large has a small entry, and lists them all")
     func largeConflicts() throws {
         var split = Split { bench in
             for key in 0..<60 {
@@ -361,13 +370,12 @@ import Testing
                 commands: []
             )
         )
-        #expect(plan.patch.count <= SessionLimits.conflictBytes + 4096)
+        #expect(plan.patch.count <= 32 << 10)
         let merged = try split.merge().room
-        #expect(merged.conflicts.conflicts.count + Int(merged.conflicts.unlisted) == 60)
-        #expect(merged.conflicts.unlisted > 0)
+        #expect(merged.conflicts.count == 60 && merged.conflicts.unlisted == 0)
     }
 
-    @Test("conflicts keep at most 256 losing values of one key and 1,024 keys, and count the rest")
+    @Test("the list keeps every losing value of every key")
     func bounds() throws {
         var list = ConflictList()
         func conflict(_ key: String, _ lost: UInt8) -> Conflict {
@@ -380,12 +388,12 @@ import Testing
                 lost: [.init(content: .bytes([lost]), author: .zero, version: .zero)]
             )
         }
-        for lost in 0..<259 { list.add(conflict("k", UInt8(lost / 3))) }
-        #expect(list.conflicts.first?.lost.count == 256)
-        #expect(list.conflicts.first?.lost.first?.content == .bytes([1]))
-        #expect(list.unlisted == 3)
-        for key in 0..<1025 { list.add(conflict("\(key)", 0)) }
-        #expect(list.conflicts.count == 1024)
-        #expect(list.unlisted == 5)
+        let paging = Paging(.standard, digest: Bench.digest)
+        list.add((0..<259).map { conflict("k", UInt8($0 / 3)) }, paging)
+        #expect(
+            list.conflicts.first?.lost.map(\.content) == (0..<259).map { .bytes([UInt8($0 / 3)]) }
+        )
+        list.add((0..<1025).map { conflict("\($0)", 0) }, paging)
+        #expect(list.count == 1026 && list.unlisted == 0)
     }
 }

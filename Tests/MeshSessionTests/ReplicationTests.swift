@@ -163,7 +163,7 @@ import Testing
             var before = bench.room
             let result = bench.apply(record)
             // Any entry may free an import that can no longer commit.
-            if bench.room.pendingImport == nil { before.pendingImport = nil }
+            before.imports.removeAll { old in !bench.room.imports.contains { $0.session == old.session } }
             if !result.isAccepted { #expect(bench.room.snapshot() == before.snapshot()) }
         }
     }

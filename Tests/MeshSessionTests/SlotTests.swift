@@ -258,7 +258,7 @@ import Testing
         #expect(room.session(Self.third) == nil)
         #expect(room.session(inSlot: Self.slot)?.id == Bench.other)
         #expect(outcomes == [.conflict])
-        let conflict = try #require(room.conflicts.conflict(Self.third, .session, ""))
+        let conflict = try #require(room.conflicts[Conflict.ID(Self.third, .session, "")])
         #expect(conflict.kept.content == .bytes([1, 2, 3]))
         #expect(conflict.lost.map(\.content) == [.bytes([4])])
         var observer = RoomObserver(seen: split.loser.room)

@@ -1,7 +1,9 @@
-import MeshSession
+import MeshConsensus
 import MeshSimulator
 import MeshWire
 import Testing
+
+@testable import MeshSession
 
 @Suite struct ListedConflictsTests {
     @Test func reportedConflictMustStayListed() throws {
@@ -19,7 +21,7 @@ import Testing
         var list: ConflictList = ConflictList()
         checker.record(conflict, at: life)
         #expect(throws: Violation.self) { try checker.finish(list, at: life) }
-        list.add(conflict)
+        list.add([conflict], Paging(.standard) { _ in .zero })
         try checker.finish(list, at: life)
     }
 }

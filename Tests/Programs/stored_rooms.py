@@ -85,6 +85,8 @@ class Member:
         status = self.query("status")
         sessions = ["room"] + ["game"] * any(each["activity"] == "huddle.game" for each in status["sessions"])
         conflicts = self.query("values", "conflicts", "--local")
+        # Version 1 has no count.
+        assert conflicts.pop("count", len(conflicts["conflicts"])) == len(conflicts["conflicts"])
         # A node names only the authors that it has met; all nodes know them by `participant`.
         for conflict in conflicts["conflicts"]:
             for side in conflict["kept"], *conflict["lost"]:
@@ -150,7 +152,7 @@ def describe_together(members):
     first, *others = [member.describe() for member in members]
     for other in others:
         assert {**other, "identity": first["identity"]} == first, (first, other)
-    # A merge gives what it takes over a new revision, which differs from run to run.
+    # A merge of version 1 gives what it takes over a new revision, which differs from run to run.
     shared = {
         "members": first["members"],
         "values": {name: {each["key"]: each["value"] for each in values}

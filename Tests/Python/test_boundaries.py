@@ -22,7 +22,9 @@ VALID = {"channel": "c", "text": "t", "subscription": 1, "count": 0, "key": "k",
          "lock": 1, "session": "s", "activity": "org.example.a", "member": "nobody", "file": "f", "number": 1,
          "topic": "values", "call": 1, "target": "1-2", "addresses": ["127.0.0.1:9"], "plan": PLAN,
          "values": [{"key": "k", "value": "v", "encoding": None}], "data": "dGVh", "room": "nowhere",
-         "policy": "majority"}
+         "policy": "majority",
+         "conflicts": [{"session": "f" * 32, "about": "value", "key": "k", "lostCount": 1}]}
+NESTED = ("probe", "values.import", "values.acknowledgeMany", "subscribe")
 EXTRA = {"messages.publish": [{}, {"lane": "fast"}], "message.send": [{}, {"lane": "fast"}],
          "fault.set": [{"conditions": "delay 1ms"}]}
 
@@ -41,13 +43,15 @@ def changed(request, field, value):
         return {**request, "plan": {**PLAN, field: value}}
     if request["op"] == "values.import" and field in VALID["values"][0]:
         return {**request, "values": [{**VALID["values"][0], field: value}]}
+    if request["op"] == "values.acknowledgeMany" and field in VALID["conflicts"][0]:
+        return {**request, "conflicts": [{**VALID["conflicts"][0], field: value}]}
     return {**request, field: value}
 
 
 def requests(chance, valid):
     boundaries = NUMBERS + TEXTS + OTHERS
     for op, required, fields in operations():
-        required = required[:1] if op in ("probe", "values.import", "subscribe") else required
+        required = required[:1] if op in NESTED else required
         for extra in EXTRA.get(op, [{}]):
             base = {"op": op, "id": 0, **{key: valid[key] for key in required if key != "length"}, **extra}
             yield from (changed(base, field, value) for field in fields for value in boundaries)

@@ -91,8 +91,7 @@ import Testing
             try Scenario(parsing: "scenario t\nnodes A\ndrop ?")
         }
         let list = try #require(error.reason.firstMatch(of: /chosen from ([A-Z ]+)/)).1
-        // FORKPOINTS and ENDED are not sent, but older files may name them.
-        let names = list.split(separator: " ").filter { $0 != "FORKPOINTS" && $0 != "ENDED" }
+        let names = list.split(separator: " ")
         let decoded = (0...UInt8.max).count { code in
             let message: [UInt8] = [code, 1] + Array(repeating: 0, count: 40)
             do throws(WireError) {

@@ -6,8 +6,8 @@ public import MeshWire
 ///
 /// The merge left one side's word in the room's state, ``kept``; the other's stands in ``lost``, so
 /// nothing is lost in silence. Every member has the same conflicts, until one of them says
-/// ``Room/acknowledge(_:)``. A write of the value settles nothing by itself.
-public struct Conflict: Hashable, Sendable {
+/// `Room.acknowledge(_:)`. A write of the value settles nothing by itself.
+public struct Conflict: Hashable, Identifiable, Sendable {
     /// What the two sides disagree on.
     public enum Subject: Hashable, Sendable, CaseIterable {
         /// The value under ``Conflict/key``.
@@ -18,6 +18,21 @@ public struct Conflict: Hashable, Sendable {
         case ending
         /// A session of the losing side for which the room had no place.
         case session
+        /// A command or a state that a state machine could not take; ``Replicated/recover(from:)`` decodes it.
+        case machine
+    }
+
+    /// Names a conflict, and gives its place in ``Room/conflicts``.
+    public struct ID: Hashable, Sendable {
+        let inner: MeshSession.Conflict.ID
+
+        package init(session: SessionID, subject: Subject, key: String) {
+            inner = MeshSession.Conflict.ID(session, subject.inner, key)
+        }
+
+        package var session: SessionID { inner.session }
+        package var subject: Subject { Subject(inner.subject) }
+        package var key: String { inner.key }
     }
 
     /// What a value is.
@@ -44,16 +59,17 @@ public struct Conflict: Hashable, Sendable {
     public let session: SessionID
     /// What it is about.
     public let subject: Subject
-    /// The value's key; empty for other subjects.
+    /// The value's key, or the name of a state machine's command or state; empty for other subjects.
     public let key: String
     /// What both sides had before they parted; `nil` if that was nothing or is not known.
     public let base: Content?
     /// What the room's state had after the merge; a later write may have changed it.
     public let kept: Side
     /// What was lost, the newest last: several if the room was split more than once.
-    ///
-    /// Holds at most 256 values; ``Room/unlistedConflicts`` counts older ones.
     public let lost: [Side]
+
+    /// What names the conflict.
+    public var id: ID { ID(session: session, subject: subject, key: key) }
 
     /// Who wrote one of the sides: `kept` first, then `lost`, each once.
     public var authors: [ParticipantID] {
@@ -104,6 +120,7 @@ extension Conflict.Subject {
         case .activity: self = .activity
         case .ending: self = .ending
         case .session: self = .session
+        case .machine: self = .machine
         }
     }
 
@@ -113,6 +130,7 @@ extension Conflict.Subject {
         case .activity: .activity
         case .ending: .ending
         case .session: .session
+        case .machine: .machine
         }
     }
 }
@@ -139,15 +157,12 @@ extension Conflict.Side {
 
 extension MergeSummary {
     init(_ report: MergeReport) {
-        func count(_ outcome: MergeOutcome) -> Int {
-            report.commands.count { $0.outcome == outcome }
-        }
         self.init(
-            applied: count(.applied),
-            joined: count(.joined),
-            superseded: count(.superseded),
-            conflicting: count(.conflict),
-            duplicate: count(.duplicate),
+            applied: report.count(of: .applied),
+            joined: report.count(of: .joined),
+            superseded: report.count(of: .superseded),
+            conflicting: report.count(of: .conflict),
+            duplicate: report.count(of: .duplicate),
             isComplete: report.isComplete
         )
     }

@@ -76,6 +76,12 @@ extension HuddleError {
         case .malformed: (.refused, "the room rejected the request as malformed")
         case .invalid: (.refused, "a field is empty or out of range")
         case .tooLarge(let limit): (.tooLarge, "too long: the limit is \(limit) bytes")
+        case .full(.conflicts, let limit):
+            (
+                .refused,
+                "nothing was written, because the room's open conflicts have reached \(limit >> 20) MiB; "
+                    + "export and acknowledge them"
+            )
         case .full(let resource, let limit):
             (.refused, "the room has reached its limit for \(resource): the limit is \(limit)")
         case .notMember: (.noRoom, "this node is not a member of the room")
@@ -126,7 +132,7 @@ extension ValueError {
         switch error.refusal {
         case .versionMismatch(let current): self = .conflict(current: current.map(Revision.init))
         case .tooLarge(let limit): self = .tooLarge(limit: limit)
-        case .full(_, let limit): self = .full(limit: limit)
+        case .full(let resource, let limit) where resource != .conflicts: self = .full(limit: limit)
         case .wrongKind: self = .wrongKind
         default: self = .failed(error)
         }

@@ -48,9 +48,9 @@ extension Node {
             rememberRoomName()
             storage.save(StoredRoom(member: record), name: stay.roomName)
         case .store(let write):
-            storage.write(write) { [weak self, loop] isStored in
+            storage.write(write) { [weak self, loop] outcome in
                 loop.execute { [weak self] in
-                    self?.assumeIsolated { $0.handle(.stored(write.id, isStored: isStored)) }
+                    self?.assumeIsolated { $0.handle(.stored(write.id, outcome)) }
                 }
             }
         case .audit(let event): eventLog?.record(event, on: self)

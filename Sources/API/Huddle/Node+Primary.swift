@@ -22,6 +22,14 @@ extension Node {
 
     func adoptPrimary() throws(HuddleError) {
         guard case .joined = lifeCycle.phase else { throw .noRoom }
+        // The others are there, and a second primary side would make promises beside theirs.
+        if let transfer = transferProgress {
+            throw HuddleError(
+                .refused,
+                "the other members are in reach, and this node is \(transfer.text)",
+                hint: "wait for that"
+            )
+        }
         handle(.adoptPrimary)
     }
 
@@ -41,6 +49,7 @@ extension Node {
     /// Says that this side is not the primary one, and whom it waits for.
     var primaryShortage: String {
         let problem: String = "this node is not on the room's primary side"
+        if let transfer = transferProgress { return "\(problem) yet; it is \(transfer.text)" }
         guard let missing = missingQuorum else {
             return "\(problem); enough members are in reach, but have not formed a view yet"
         }
@@ -59,18 +68,32 @@ extension Node {
         var error: HuddleError = HuddleError(
             .suspended,
             "\(outcome): \(primaryShortage)",
-            hint: Self.waysOut,
-            commandHint:
-                "reconnect the missing members; until then, read with --local and write with "
-                + "--mergeable, or run 'huddle adopt' if they are gone for good"
+            hint: waysOut,
+            commandHint: isReuniting
+                ? "wait for that, which 'huddle status' follows; until then, read with --local and "
+                    + "write with --mergeable"
+                : "reconnect the missing members; until then, read with --local and write with "
+                    + "--mergeable, or run 'huddle adopt' if they are gone for good"
         )
         error.mayTakeEffect = failure == .refused(.inDoubt)
         return error
     }
 
-    static let waysOut: String =
-        "reconnect the missing members; until then, read the local copy and write with "
-        + "'mergeable: true', or call Room.adoptPrimary() if they are gone for good"
+    /// Whether the members that this side needs are in reach, so that an adoption would be wrong.
+    private var isReuniting: Bool { transferProgress != nil || missingQuorum == nil }
+
+    var waysOut: String {
+        guard !isReuniting else {
+            return "wait for that; until then, read the local copy and write with 'mergeable: true'"
+        }
+        return "reconnect the missing members; until then, read the local copy and write with "
+            + "'mergeable: true', or call Room.adoptPrimary() if they are gone for good"
+    }
+
+    /// `nil` unless a large state is on its way, without which this node cannot be with the others.
+    package var transferProgress: StateTransfer? {
+        driver.engine.transferProgress.map(StateTransfer.init)
+    }
 
     private func knownName(of node: NodeID) -> String {
         let name: String = name(of: node)

@@ -110,25 +110,6 @@ extension Node {
 
     var roomView: RoomView? { stay.view.map(RoomView.init) }
 
-    // MARK: Conflicts
-
-    var conflicts: [Conflict] {
-        (driver.engine.room?.conflicts.conflicts ?? []).map(Conflict.init)
-    }
-
-    var unlistedConflicts: Int { Int(driver.engine.room?.conflicts.unlisted ?? 0) }
-
-    func acknowledge(
-        _ session: SessionID,
-        _ subject: Conflict.Subject,
-        _ key: String
-    ) async throws(HuddleError) {
-        _ = try await submit(
-            .acknowledgeConflict(subject.inner, key: key),
-            session: self.key(of: session)
-        )
-    }
-
     // MARK: Updates
 
     /// The updates of this room and of later ones, until the node stops.

@@ -29,32 +29,6 @@ public struct Room: Sendable {
         get async { await node.read(in: membership) { $0.sessions } ?? [] }
     }
 
-    /// What a merge after a split could not join and nobody has acknowledged, from this node's own
-    /// state: by session, subject and key.
-    public var conflicts: [Conflict] {
-        get async { await node.read(in: membership) { $0.conflicts } ?? [] }
-    }
-
-    /// The number of losing values that did not fit in ``conflicts`` since the room was created.
-    ///
-    /// The list holds 1,024 conflicts, 256 losing values for each, and 1 MiB in total.
-    public var unlistedConflicts: Int {
-        get async { await node.read(in: membership) { $0.unlistedConflicts } ?? 0 }
-    }
-
-    /// Settles a conflict for the whole room: it was seen and needs no memory any more.
-    ///
-    /// The value stays as it is; write it before if it is to be another. The conflict about the same
-    /// thing is meant as it stands when the room hears of this, even if one more side was lost since.
-    ///
-    /// - Throws: ``HuddleError`` of kind ``HuddleError/Kind/noConflict`` if there is none about this or
-    ///   somebody settled it before; of another kind if the room did not answer.
-    public func acknowledge(_ conflict: Conflict) async throws(HuddleError) {
-        try await node.act(in: membership) { node throws(HuddleError) in
-            try await node.acknowledge(conflict.session, conflict.subject, conflict.key)
-        }
-    }
-
     /// What happens in the room from now on, up to ``RoomUpdate/left``.
     ///
     /// A reader more than 1,024 updates behind loses the oldest.
@@ -147,6 +121,7 @@ public struct Room: Sendable {
     /// For a side of a split that is not primary. Should the others come back after
     /// all, both sides are merged, theirs wins, and what cannot be joined is in ``conflicts``. Answers at
     /// once; the view that follows is told as ``RoomUpdate/view(_:)``. No effect in a primary view.
+    /// It is refused while the node exchanges a large state with the others.
     public func adoptPrimary() async throws(HuddleError) {
         try await node.act(in: membership) { node throws(HuddleError) in
             try node.adoptPrimary()
@@ -227,6 +202,8 @@ public enum RoomUpdate: Hashable, Sendable {
     case merged(MergeSummary)
     /// Two sides had changed the same and it could not be joined; also told when a node that was away
     /// catches up.
+    ///
+    /// Of a very large merge, only the first 1,024 are reported; ``Room/conflicts`` has all.
     case conflictFound(Conflict)
     /// Somebody acknowledged the conflict about this.
     case conflictSettled(SessionID, Conflict.Subject, key: String)

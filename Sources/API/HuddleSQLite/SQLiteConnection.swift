@@ -62,6 +62,9 @@ final class SQLiteConnection {
         }
     }
 
+    /// `SQLITE_IOERR_FSYNC`, which Swift cannot import.
+    private static let failedSync: Int32 = SQLITE_IOERR | 4 << 8
+
     private func check(_ code: Int32) throws(DatabaseError) {
         switch code {
         case SQLITE_OK: return
@@ -76,7 +79,13 @@ final class SQLiteConnection {
             if [EACCES, EIO, EISDIR, ELOOP].contains(number) {
                 throw .unreadable(path: path, message: message)
             }
-            throw .system(path: path, message: message)
+            // A sync that fails leaves the contents uncertain, whatever the reason.
+            let detail: Int32 = unsafe sqlite3_extended_errcode(handle)
+            let lacksSpace: Bool = [ENOSPC, EDQUOT].contains(number) && detail != Self.failedSync
+            guard code == SQLITE_FULL || lacksSpace else {
+                throw .system(path: path, message: message)
+            }
+            throw .full(path: path, message: message)
         }
     }
 }

@@ -14,6 +14,8 @@ extension NodeConfiguration {
 /// Opens a room's ``StateFile`` on demand, and decides what its failures mean.
 final class SQLiteDatabase: StateDatabase {
     private let file: Mutex<StateFile?> = Mutex(nil)
+    /// The number of writes that the file had when a write last failed.
+    private let countAtFailure: Mutex<UInt64?> = Mutex(nil)
 
     func load(
         from path: String
@@ -48,8 +50,17 @@ final class SQLiteDatabase: StateDatabase {
                     throw .missing(path: path)
                 }
                 current = try StateFile(path)
+                // Somebody who has made space may have deleted the journal, and the last writes with it.
+                guard
+                    write.replacesAll
+                        || countAtFailure.withLock({ $0 }) ?? current?.writeCount
+                            == current?.writeCount
+                else { throw .system(path: path, message: "it has changed since a write failed") }
             }
+            let count: UInt64? = current?.writeCount
+            countAtFailure.withLock { $0 = count }
             try current?.write(write)
+            countAtFailure.withLock { $0 = nil }
             file = current
         }
     }
@@ -74,7 +85,10 @@ final class SQLiteDatabase: StateDatabase {
         return Self.moveAside(path)
     }
 
-    func close() { file.withLock { $0 = nil } }
+    func close() {
+        file.withLock { $0 = nil }
+        countAtFailure.withLock { $0 = nil }
+    }
 
     /// Renames a database and its journal without replacing an earlier one, and returns the new path.
     @discardableResult

@@ -16,7 +16,7 @@ final class StateFile {
     let path: String
     private let database: SQLiteConnection
     private let mark: WriteMark
-    private var writeCount: UInt64
+    private(set) var writeCount: UInt64
     private var hasPages: Bool
     private var nextMarkSync: DispatchTime = DispatchTime(uptimeNanoseconds: 1)
     /// The inodes of the database, its journal and its mark after the first write.
@@ -62,7 +62,10 @@ final class StateFile {
         do {
             return try contents(of: SQLiteConnection(reading: path))
         } catch {
-            guard case .system = error else { throw error }
+            switch error {
+            case .system, .full: break
+            default: throw error
+            }
             // In this mode, the journal's index is kept in memory instead of in a file.
             let database: SQLiteConnection = try SQLiteConnection(reading: path)
             try database.run("PRAGMA locking_mode = EXCLUSIVE")

@@ -49,7 +49,7 @@ public final class Simulation: Sendable {
     /// Seconds since 1970 at the simulation's beginning; any recent time would do.
     static let unixOrigin: Int64 = 1_800_000_000
     /// How much virtual time an entry may take.
-    private static let entry = Duration.seconds(60)
+    private static let entry = Duration.seconds(600)
     /// How long nothing may be under way before that counts as rest.
     ///
     /// Longer than what a last value waits for to be sent again for sure, 100 ms.

@@ -81,6 +81,18 @@ package enum RequestTable {
         }
     }
 
+    private static func positive(_ json: JSON) -> Int? {
+        json.whole.flatMap { $0 > 0 ? Int($0) : nil }
+    }
+
+    private static func seenConflict(_ json: JSON) -> SeenConflict? {
+        guard let session = json["session"]?.text, let about = json["about"]?.text,
+            let key = json["key"]?.text,
+            let count = json["lostCount"].flatMap(positive)
+        else { return nil }
+        return SeenConflict(session: session, about: about, key: key, lostCount: count)
+    }
+
     private static func read(
         _ operation: Request.Operation,
         _ fields: inout RequestFields
@@ -186,9 +198,7 @@ package enum RequestTable {
                 session: fields.text("session"),
                 local: fields.flag("local"),
                 prefix: fields.text("prefix"),
-                limit: fields.value("limit", "a whole number from 1") {
-                    $0.whole.flatMap { $0 > 0 ? Int($0) : nil }
-                }
+                limit: fields.value("limit", "a whole number from 1", positive)
             )
         case .importValues:
             .importValues(
@@ -235,7 +245,23 @@ package enum RequestTable {
         case .releaseLock: .releaseLock(lock: fields.count("lock"))
         case .listLocks: .listLocks
         case .listConflicts:
-            .listConflicts(session: fields.text("session"), local: fields.flag("local"))
+            .listConflicts(
+                session: fields.text("session"),
+                local: fields.flag("local"),
+                after: fields.text("after"),
+                limit: fields.value("limit", "a whole number from 1", positive)
+            )
+        case .acknowledgeConflicts:
+            .acknowledgeConflicts(
+                conflicts: fields.require(
+                    fields.list(
+                        "conflicts",
+                        "an array of objects with 'session', 'about', 'key' and 'lostCount'",
+                        seenConflict
+                    ),
+                    or: []
+                )
+            )
         case .acknowledgeConflict:
             .acknowledgeConflict(
                 key: fields.text("key"),

@@ -15,6 +15,13 @@ extension Node {
     }
 
     func requireRoom() throws(HuddleError) -> Room {
+        if room == nil, let transfer = transferProgress {
+            throw HuddleError(
+                .noRoom,
+                "this node has not joined yet; it is \(transfer.text)",
+                hint: "wait for that"
+            )
+        }
         guard let room else { throw rejection?.error ?? .noRoom }
         return room
     }

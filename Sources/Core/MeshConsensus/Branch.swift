@@ -70,28 +70,53 @@ struct BranchMerger {
         return Lineage(views: views, head: max(log.head, flushed?.head ?? 0))
     }
 
-    /// My branch as it stands; `nil` until all of it is committed and applied.
-    func handover(to offered: Lineage, nonce: UInt64, echoed: UInt64) -> Message.Branch? {
-        guard let view = source.view, source.commit == log.head, replica.applied.index == log.head
+    /// Returns whether a branch with this history would have to fetch much, or send much to get it merged.
+    func isLarge(for other: Lineage) -> Bool {
+        let limit: Int = source.retention.bulkBytes
+        var byteCount: Int = 0
+        for entry in log.entries.reversed() where byteCount <= limit {
+            guard !other.covers(entry.position) else { break }
+            byteCount += entry.bytes.count
+        }
+        return byteCount > limit || replica.machine.transferBytes > limit
+    }
+
+    func checkpoint(atForkWith other: Lineage) -> Replica? {
+        guard case .at(let position) = Fork(Lineage(views: replica.lineage, head: log.head), other)
         else { return nil }
-        var mine = Lineage(views: replica.lineage, head: log.head)
-        let fork = Fork(mine, offered)
+        return source.checkpoints.first { $0.applied == position }
+    }
+
+    /// Returns my branch, or `nil` until all of it is applied; a draft is the applied part, without its commands.
+    ///
+    /// With `omitsLargeBase`, the winner has said that it has the state at the fork.
+    func handover(
+        to offered: Lineage,
+        nonce: UInt64,
+        echoed: UInt64,
+        isDraft: Bool = false,
+        omitsLargeBase: Bool = false
+    ) -> Message.Branch? {
+        let head: Position = replica.applied
+        guard let view = source.view, head.epoch == view.epoch, isDraft || head.index == log.head
+        else { return nil }
+        var mine = Lineage(views: replica.lineage, head: head.index)
         let theirs: Lineage = offered.filled(from: mine)
         for place in mine.views.indices where mine.views[place].epoch == view.epoch {
-            mine.views[place].until = log.head
+            mine.views[place].until = head.index
         }
         let origins = bounded(replica.origins.records.filter { !theirs.covers($0.touched) })
-        let (commands, isWhole) = commands { !theirs.covers($0) }
+        let (commands, isWhole) = isDraft ? ([], false) : commands { !theirs.covers($0) }
         let isReached = log.base == .zero || theirs.covers(log.base)
         let state = replica.machine.snapshot()
         var base: Message.Branch.State?
         var pages: [any Page] = replica.machine.pages
-        if case .at(let position) = fork,
-            let checkpoint = source.checkpoints.first(where: { $0.applied == position })
+        if let checkpoint = checkpoint(atForkWith: offered),
+            !omitsLargeBase || checkpoint.machine.transferBytes <= source.retention.bulkBytes
         {
             let bytes = checkpoint.machine.snapshot()
             if bytes.count + state.count <= Self.handedStateBytes {
-                base = .init(position: position, bytes: bytes)
+                base = .init(position: checkpoint.applied, bytes: bytes)
                 pages += checkpoint.machine.pages
             }
         }
@@ -99,7 +124,7 @@ struct BranchMerger {
             nonce: nonce,
             echoed: echoed,
             epoch: view.epoch,
-            head: log.headPosition,
+            head: head,
             members: view.members,
             views: mine.views,
             buried: replica.tombstones,
@@ -130,7 +155,7 @@ struct BranchMerger {
             case .command(let command):
                 add(.init(position: entry.position, command: command, outcome: .applied))
             case .merge(let record):
-                isWhole = isWhole && record.isComplete
+                isWhole = isWhole && record.isComplete && record.omitted.isEmpty
                 for command in record.commands.reversed() { add(command) }
             case .view, .noop, .page: break
             }
@@ -148,8 +173,9 @@ struct BranchMerger {
         return (all.suffix(kept), isWhole && kept == all.count)
     }
 
-    /// What fits a message of 16 MiB besides states and results.
-    private static let handedCommandBytes = 2 << 20
+    /// The loser takes no writes while these travel.
+    private static let handedCommandBytes = 256 << 10
+    /// What fits a message of 16 MiB besides commands and results.
     private static let handedStateBytes = 10 << 20
 
     /// Drops the oldest results beyond the bound; a retry of theirs is told that it is too late.

@@ -89,8 +89,8 @@ package struct Consensus<Machine: StateMachine>: ~Copyable, Sendable {
     package var hasLeftUnconfirmed: Bool { core.hasLeftUnconfirmed }
 
     /// Takes the outcome of a write from ``ConsensusOutput/writes``.
-    package mutating func finishWrite(_ id: UInt64, isStored: Bool, now: Instant) {
-        at(now) { $0.finishWrite(id, isStored: isStored) }
+    package mutating func finishWrite(_ id: UInt64, _ outcome: StorageWrite.Outcome, now: Instant) {
+        at(now) { $0.finishWrite(id, outcome) }
     }
 
     /// Makes the component that this process hears the room's primary one, by a person's word.
@@ -211,6 +211,8 @@ package struct Consensus<Machine: StateMachine>: ~Copyable, Sendable {
     package var view: View? { core.context.view }
     /// When a joiner last made progress: it received part of a snapshot, or installed a view.
     package var lastJoinProgress: Instant { max(core.joiner.lastChunk, core.context.log.viewSince) }
+    /// `nil` unless a large state is on its way, without which this process cannot be with the others.
+    package var progress: CatchUpProgress? { core.progress }
     /// What this process is.
     package var role: Role { core.context.role }
     /// Whether the view is primary and known to have committed.

@@ -153,7 +153,7 @@ package struct ConsensusOutput: Sendable {
     package var messages: [OutgoingMessage] = []
     /// Events in order.
     package var events: [ConsensusEvent] = []
-    /// What a durable process must store; report each to ``Consensus/finishWrite(_:isStored:now:)``.
+    /// What a durable process must store; report each to ``Consensus/finishWrite(_:_:now:)``.
     package var writes: [StorageWrite] = []
 
     /// Nothing.

@@ -17,6 +17,7 @@ struct Coordinator: Sendable {
     /// Whether this process has left while its view still listed it, with nobody to confirm that.
     private(set) var hasLeftUnconfirmed: Bool = false
     private var merges: MergeNegotiator
+    private var preview: MergePreview = MergePreview()
     private var pendingBranch: PendingBranch = PendingBranch()
     private var monitor: PeerMonitor
     private var relays: RelayRouter
@@ -47,6 +48,9 @@ struct Coordinator: Sendable {
         }
         return hasQuorum && context.log.isViewCommitted && !context.isLeaving
     }
+
+    /// `nil` unless a large state is on its way, without which this process cannot be with the others.
+    var progress: CatchUpProgress? { joiner.progress ?? preview.progress(now: context.now) }
 
     /// One line about the work under way.
     var diagnostics: String {
@@ -144,12 +148,12 @@ struct Coordinator: Sendable {
         drive { $0.read(level, after: position, &$1) }
     }
 
-    mutating func finishWrite(_ id: UInt64, isStored: Bool) {
+    mutating func finishWrite(_ id: UInt64, _ outcome: StorageWrite.Outcome) {
         let wasHalted: Bool = context.log.isHalted
         guard context.role != .left,
-            context.log.finishWrite(id, isStored: isStored, now: context.now)
+            context.log.finishWrite(id, outcome, now: context.now)
         else { return }
-        guard isStored else { return pipeline.failRequests(with: .noStore, &context) }
+        guard outcome == .stored else { return pipeline.failRequests(with: .noStore, &context) }
         if wasHalted { resumeAfterPause() }
         election.didStore(&context)
         drive { $0.didStore(&$1) }
@@ -235,7 +239,7 @@ struct Coordinator: Sendable {
             perform(election.tick(prefersQuorum: joiner.prefersQuorum(context), &context))
         }
         perform(joiner.tick(&context))
-        if merges.isBusy { merges.tick(mergeStatus, &context) }
+        tickMerges()
         if let branch = pendingBranch.tick(&context) { merge(pending: branch, of: context.me) }
         server.tick(&context)
         // A branch that is being merged must not make the winner's members start others.
@@ -269,8 +273,10 @@ struct Coordinator: Sendable {
         let nextTick: Instant = lastTick + Timeout.tick
         let isChanging: Bool =
             context.isLeading && (!context.log.isViewCommitted || membership.hasRequests)
+        // The log stands still while a merge is planned.
+        if election.isPlanning { return lastTick + Timeout.shortestTick }
         if election.isRunning || departure != nil || isChanging { return nextTick }
-        var next: Instant = max(viewDeadline, nextTick)
+        var next: Instant = min(max(viewDeadline, nextTick), merges.rehearsalDeadline(context))
         if let leader = pipeline.leader?.deadline(context) {
             next = min(next, leader, Beacons.deadline(context))
         }
@@ -291,7 +297,7 @@ struct Coordinator: Sendable {
     /// When a catch-up, a merge, a campaign or a learner needs attention.
     private var viewDeadline: Instant {
         var next: Instant = min(joiner.deadline(context), merges.deadline(context))
-        next = min(next, pendingBranch.nextOffer, membership.deadline(context))
+        next = min(next, pendingBranch.nextOffer, membership.deadline(context), preview.deadline)
         if let adoption { next = min(next, adoption.lowerBound) }
         if let recovery = joiner.recovery { return min(next, recovery.nextTick(now: context.now)) }
         guard context.view != nil else { return next }
@@ -350,6 +356,17 @@ struct Coordinator: Sendable {
         }
         guard election.takeTurn(against: leader, isSuspected: isSuspected, context) else { return }
         campaign(with: view.members.filter { $0.process != leader })
+    }
+
+    private mutating func tickMerges() {
+        context.fetchedPages.expire(now: context.now)
+        preview.tick(&context)
+        guard merges.hasWork else { return }
+        let head: UInt64 = context.log.head
+        let proposal: Proposal? = merges.tick(mergeStatus, &context)
+        // A leader that is alone and has no disk hears nothing else that would commit the staged pages.
+        if context.log.head > head { drive { $0.updateCommit(&$1) } }
+        if let proposal { propose(proposal) }
     }
 
     private mutating func tickRecovery() {
@@ -438,9 +455,22 @@ struct Coordinator: Sendable {
         case .offer(.manifest) where election.isFetching(from: process),
             .entries where election.isFetching(from: process):
             perform(election.receive(inbound, electionStatus, &context))
-        case .page where merges.isFetching(from: process):
+        case .page where merges.isFetching(from: process),
+            .offer(.manifest) where merges.isFetching(from: process):
             if let proposal = merges.receive(inbound, mergeStatus, &context) { propose(proposal) }
-        case .offer, .entries, .chunk, .page: perform(joiner.receive(inbound, &context))
+        case .offer, .entries, .chunk, .page:
+            guard joiner.source != process else {
+                return perform(joiner.receive(inbound, &context))
+            }
+            if preview.source == process { preview.receive(inbound, &context) }
+        case .preview(let join):
+            guard merges.awaits(process) else { break }
+            let isNear: Bool = server.preview(join, to: process, &context)
+            merges.recordPreview(of: process, isNear: isNear, now: now)
+        case .preparation(let notice):
+            guard !context.peers.isDistrusted(process.tag) else { break }
+            preview.receive(notice, from: process, &context)
+            _ = merges.receive(inbound, mergeStatus, &context)
         case .pageRequest(let digests): sendPages(digests, to: process)
         case .planning where epoch == context.log.promised && epoch.proposer == process.tag:
             election.extendWait(now: now)
@@ -450,6 +480,7 @@ struct Coordinator: Sendable {
         case .chunkRequest(let request):
             pipeline.recordProgress(of: process, now: now)
             membership.recordProgress(of: process, now: now)
+            merges.recordPreview(of: process, now: now)
             server.receive(request, from: process, &context)
         case .fetch(let first, let hash):
             guard first > 0, context.view != nil else { break }
@@ -461,7 +492,7 @@ struct Coordinator: Sendable {
         case .beacon(let beacon): receive(beacon, from: process)
         case .branch(let branch) where branch.nonce == 0 && context.view?.contains(process) == true:
             merge(pending: branch, of: process)
-        case .mergeOffer, .branch, .mergeEnd:
+        case .mergeOffer, .branch, .draft, .mergeEnd:
             if let proposal = merges.receive(inbound, mergeStatus, &context) { propose(proposal) }
         case .head(let head): auditor.receive(head, &context)
         case .relay(let relay):
@@ -513,8 +544,9 @@ struct Coordinator: Sendable {
         membership.recordProgress(of: process, now: context.now)
         merges.didServePages(to: process, now: context.now)
         if process == context.view?.leader { pendingBranch.didServePages() }
-        let branches: [Message.Branch] = [merges.handedBranch, context.log.pendingBranch]
-            .compactMap(\.self)
+        merges.recordPreview(of: process, now: context.now)
+        let branches: [Message.Branch] =
+            merges.handedBranches + [context.log.pendingBranch].compactMap(\.self)
         server.receive(digests, from: process, branches: branches, &context)
     }
 
@@ -560,7 +592,10 @@ struct Coordinator: Sendable {
         let start: UInt64 = install.previous.index
         guard context.log.chain.holds(start, install.previousHash),
             start >= context.log.replica.applied.index
-        else { return joiner.catchUp(to: install, from: leader, &context) }
+        else {
+            let fetched: CatchUp? = preview.take(from: leader)
+            return perform(joiner.catchUp(to: install, from: leader, after: fetched, &context))
+        }
         context.discard(after: start, for: DiscardTracker.Branch(install: install))
         context.log.truncate(after: start)
         follow(install, of: leader)
@@ -597,15 +632,14 @@ struct Coordinator: Sendable {
         if view.rank(of: process.tag) != nil {
             let isDropped: Bool = process == view.leader && beacon.epoch > max(view.epoch, promised)
             if isDropped { campaign(with: []) }
-        } else if merges.mayStart(mergeStatus, now: context.now), context.peers.isReachable(process)
-        {
-            merges.start(with: process, mergeStatus, &context)
+        } else if context.peers.isReachable(process) {
+            merges.meet(process, mergeStatus, &context)
         }
     }
 
     // MARK: Actions
 
-    private var isFrozen: Bool { election.isRunning || merges.verdict == .lost }
+    private var isFrozen: Bool { election.isRunning || merges.isFrozen }
 
     private var electionStatus: Election.Status {
         Election.Status(hasLiveLeader: hasLiveLeader, prefersQuorum: joiner.prefersQuorum(context))
@@ -643,6 +677,7 @@ struct Coordinator: Sendable {
             case .abandoned: if merges.verdict == .won { merges.fail(&context) }
             case .lead(let install, let proposal):
                 guard let view = install.view else { break }
+                if install.merge != nil { merges.didMerge(into: view, &context) }
                 adopt(view)
                 pipeline.lead(view, install: install, outside: proposal.outside, &context)
                 server.push(before: view, promises: proposal.promises, &context)
@@ -667,12 +702,14 @@ struct Coordinator: Sendable {
                 let fork: UInt64 = context.log.chain.fork(from: log)
                 context.discard(after: fork, for: .init(install: install, state: base, log: log))
                 context.log.switchBranch(to: log, base: base, showsOld: context.role != .joining)
+                context.fetchedPages = PageCache()
                 follow(install, of: leader)
             case .switchState(let replica, let install, let leader):
                 guard let view = replica.view else { break }
                 let start: UInt64 = context.log.chain.base.index
                 context.discard(after: start, for: .init(install: install, state: replica))
                 context.log.restore(replica, isLearner: false)
+                context.fetchedPages = PageCache()
                 context.emit(.stateReplaced(replica.applied))
                 if let merge = install.merge, let record = install.mergeRecord {
                     context.emit(.merged(MergeReport(record: record, position: merge.position)))
@@ -745,7 +782,8 @@ struct Coordinator: Sendable {
     private mutating func stop() {
         (membership, departure) = (MembershipManager(), nil)
         election.cancel()
-        merges.cancel()
+        merges = MergeNegotiator(now: context.now)
+        preview = MergePreview()
         joiner.stop()
     }
 }

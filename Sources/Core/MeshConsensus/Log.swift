@@ -94,6 +94,10 @@ struct Entry: Hashable, Sendable {
     }
 }
 
+extension Sequence<Entry> {
+    var byteCount: Int { reduce(0) { $0 + $1.bytes.count } }
+}
+
 /// The hash-chained log from a base on; entries before the base are compacted away.
 struct Log: Sendable {
     private(set) var base: Position
@@ -138,6 +142,11 @@ struct Log: Sendable {
     func position(at index: UInt64) -> Position? {
         guard index > base.index, index <= head else { return index == base.index ? base : nil }
         return entries[Int(index - base.index) - 1].position
+    }
+
+    /// Returns the entries after `index`, as far as the log has them.
+    func entries(after index: UInt64) -> ArraySlice<Entry> {
+        entries.suffix(Int(head - min(max(index, base.index), head)))
     }
 
     /// Whether the log holds this point of a chain.

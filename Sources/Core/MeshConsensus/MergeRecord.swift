@@ -38,11 +38,19 @@ package struct MergeReport: Hashable, Sendable {
     package var head: Position { record.head }
     /// The last entry that both share; zero if they were founded apart or share none that is known.
     package var fork: Position { record.fork }
-    /// The commands of the losing branch, in its order; each of them once.
+    /// The newest commands of the losing branch, in its order; each of them once.
     package var commands: [MergedCommand] { record.commands }
-    /// Whether ``commands`` are all there were: a log that was compacted does not reach back to the
+    /// Whether older commands are only counted.
+    package var omitsCommands: Bool { !record.omitted.isEmpty }
+    /// Whether the counted commands are all there were: a log that was compacted does not reach back to the
     /// fork, and then the states alone were merged.
     package var isComplete: Bool { record.isComplete }
+
+    /// Returns how many commands of the losing branch had an outcome.
+    package func count(of outcome: MergeOutcome) -> Int {
+        commands.count { $0.outcome == outcome }
+            + (omitsCommands ? Int(record.omitted[Int(outcome.rawValue)]) : 0)
+    }
 
     /// Whether an entry stands in the branch that was taken in.
     package func covers(_ position: Position) -> Bool { record.covers(position) }
@@ -71,6 +79,22 @@ struct MergeRecord: Hashable, Sendable {
     var patch: [UInt8]
     /// The nodes that the losing branch was missing.
     var absences: Absences = Absences()
+    /// For each outcome, the number of older commands that ``commands`` leaves out; empty if there are none.
+    var omitted: [UInt32] = []
+
+    /// Only counts the older commands, because the view's INSTALL carries this entry to every member.
+    mutating func omitOldCommands() {
+        var byteCount: Int = 0
+        let kept: Int = commands.reversed().prefix {
+            byteCount += $0.command.byteCount
+            return byteCount <= ConsensusLimits.entriesBytes
+        }.count
+        guard kept < commands.count else { return }
+        omitted = MergeOutcome.allCases.map { outcome in
+            UInt32(commands.dropLast(kept).count { $0.outcome == outcome })
+        }
+        commands = commands.suffix(kept)
+    }
 
     /// Whether the branch's history up to ``head`` contains an entry.
     func covers(_ position: Position) -> Bool {
@@ -80,11 +104,13 @@ struct MergeRecord: Hashable, Sendable {
 
 // Fields in written order, little-endian: winner 16 · loser 16 · fork 24 · head 24 · views · buried ·
 // estranged · origins · commands: count, then position 24 · outcome u8 · command ·
-// isComplete u8 · patch as a blob · absences, if any.
+// flags u8 (1 complete, 2 omits commands) (· u32 for each outcome) · patch as a blob · absences, if any.
 extension MergeRecord: WireValue {
     func encode(into writer: inout ByteWriter) {
         writer.put(winner, loser, fork, head, views, buried, estranged, origins, commands)
-        writer.put(isComplete, patch)
+        writer.put(UInt8((isComplete ? 1 : 0) | (omitted.isEmpty ? 0 : 2)))
+        for count in omitted { writer.put(count) }
+        writer.put(patch)
         absences.append(to: &writer)
     }
 
@@ -97,7 +123,9 @@ extension MergeRecord: WireValue {
         estranged = try reader.take(atMost: ConsensusLimits.estranged)
         origins = try reader.take(atMost: ConsensusLimits.origins) { $0.origin < $1.origin }
         commands = try reader.take(atMost: ConsensusLimits.mergedCommands)
-        isComplete = try reader.take()
+        let flags: UInt8 = try reader.takeFlags(3)
+        isComplete = flags & 1 != 0
+        for _ in MergeOutcome.allCases where flags & 2 != 0 { omitted.append(try reader.take()) }
         patch = try reader.readBlob(limit: ConsensusLimits.mergeBytes)
         absences = try Absences(endOf: &reader)
     }

@@ -48,8 +48,12 @@ extension Message {
         case .chunkRequest(let request): put(0x23, request.position, request.first, request.count)
         case .pageRequest(let digests): put(0x24, digests)
         case .page(let bytes): put(0x25, bytes)
-        case .mergeOffer(let offer): put(0x28, offer.nonce, offer.echoed, offer.summary)
+        case .preview(let join): put(0x26, join)
+        case .mergeOffer(let offer):
+            put(0x28, offer.nonce, offer.echoed, offer.summary, offer.bulk, offer.hasFork)
+        case .preparation(let notice): put(0x29, notice.percent, notice.invites)
         case .branch(let branch): put(0x2a, branch)
+        case .draft(let branch): put(0x2c, branch)
         case .mergeEnd(let nonce): put(0x2b, nonce)
         case .readIndex(let nonce): put(0x30, nonce)
         case .readAnswer(let nonce, let position): put(0x31, nonce, position)
@@ -115,9 +119,15 @@ extension ByteReader {
         case 0x23: return try .chunkRequest(.init(position: take(), first: take(), count: take()))
         case 0x24: return try .pageRequest(take(atMost: ConsensusLimits.pagesPerRequest))
         case 0x25: return try .page(readBlob(limit: ConsensusLimits.entriesBytes))
-        case 0x28: return try .mergeOffer(.init(nonce: take(), echoed: take(), summary: take()))
+        case 0x26: return try .preview(take())
+        case 0x28:
+            return try .mergeOffer(
+                .init(nonce: take(), echoed: take(), summary: take(), bulk: take(), hasFork: take())
+            )
+        case 0x29: return try .preparation(.init(percent: take(), invites: take()))
         case 0x2a: return try .branch(take())
         case 0x2b: return try .mergeEnd(nonce: take())
+        case 0x2c: return try .draft(take())
         case 0x30: return try .readIndex(nonce: take())
         case 0x31: return try .readAnswer(nonce: take(), take())
         default: throw .unknownType(code, at: 0)
@@ -183,6 +193,7 @@ extension Entry: WireValue {
 }
 
 extension Message.Reply.Status: WireValue {}
+extension Message.Bulk: WireValue {}
 
 extension Message.Reply: WireValue {
     func encode(into writer: inout ByteWriter) {

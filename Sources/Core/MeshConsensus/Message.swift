@@ -61,6 +61,8 @@ enum Message: Sendable {
     case handover(to: UInt64)
     case leave, leaveAnswer, kicked
     case join(Join)
+    /// As `join`, from a member of a losing branch that only fetches the log for now.
+    case preview(Join)
     case offer(Offer)
     case chunk(Chunk)
     case chunkRequest(ChunkRequest)
@@ -70,6 +72,9 @@ enum Message: Sendable {
     case planning
     case mergeOffer(MergeOffer)
     case branch(Branch)
+    /// A large branch that goes on meanwhile; see ``DraftTracker``.
+    case draft(Branch)
+    case preparation(Preparation)
     /// The sender is busy with another merge.
     case mergeEnd(nonce: UInt64)
     case readIndex(nonce: UInt64)
@@ -237,6 +242,25 @@ extension Message {
         /// The other side's nonce, once known.
         var echoed: UInt64
         var summary: BranchSummary
+        var bulk: Bulk = .small
+        /// Whether the sender has the state at the fork, as far as it knows where that is.
+        var hasFork: Bool = false
+    }
+
+    /// How much the sender of an offer has for the other side.
+    enum Bulk: UInt8, Sendable {
+        case small = 0
+        case large = 1
+        /// It has rehearsed the merge with a draft of the other side.
+        case prepared = 2
+    }
+
+    /// What a leader that rehearses a merge tells the members of the losing branch.
+    struct Preparation: Hashable, Sendable {
+        /// How many of the branch's pages it has.
+        var percent: UInt8
+        /// Whether they may preview its log now.
+        var invites: Bool
     }
 
     /// A losing leader says: "take my members, and this is what they did".

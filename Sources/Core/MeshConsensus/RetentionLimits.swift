@@ -22,8 +22,6 @@ package struct RetentionLimits: Hashable, Sendable {
 
     /// The absent processes that are listed as members; the longest absent goes first.
     package var absentMembers: Int = 64
-    /// The conflicts that are listed; further ones are only counted.
-    package var conflicts: Int = 1024
     /// The participants of a session whose removal is remembered.
     package var kicked: Int = 64
     /// The entries of a session's ordered log.
@@ -54,7 +52,9 @@ package struct RetentionLimits: Hashable, Sendable {
     /// The keys that one step of a merge handles.
     package var mergeStepKeys: Int = 2048
     /// The bytes of values that a merge entry carries itself; more become pages.
-    package var patchBytes: Int = 1 << 20
+    package var patchBytes: Int = 16 << 10
+    /// The bytes that may travel while a view changes; more are moved before, in the background.
+    package var bulkBytes: Int = 64 << 10
 
     /// The limits of a real room.
     package static let standard: RetentionLimits = RetentionLimits()
@@ -65,13 +65,14 @@ package struct RetentionLimits: Hashable, Sendable {
             ("views", \.views), ("offered", \.offeredViews), ("absences", \.absences),
             ("checkpoints", \.checkpoints), ("lost", \.lostProcesses),
             ("tombstones", \.tombstones), ("commands", \.mergedCommands),
-            ("origins", \.absentOrigins), ("members", \.absentMembers), ("conflicts", \.conflicts),
+            ("origins", \.absentOrigins), ("members", \.absentMembers),
             ("kicked", \.kicked), ("entries", \.logEntries), ("events", \.recentEntries),
             ("certificates", \.certificates), ("departures", \.departures),
             ("guests", \.temporaryKeys), ("senders", \.departedSenders),
             ("dropped", \.droppedParticipants), ("page", \.pageBytes),
             ("requested", \.requestedPages), ("stored", \.storedPageBytes),
             ("spacing", \.snapshotSpacing), ("step", \.mergeStepKeys), ("patch", \.patchBytes),
+            ("bulk", \.bulkBytes),
         ]
     }
 }

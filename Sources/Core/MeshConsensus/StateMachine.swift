@@ -27,7 +27,7 @@ package protocol StateMachine: Sendable {
     /// Returns a planner that does the same in steps.
     func planner(for branch: LosingBranch) -> any MergePlanner
 
-    /// Keeps one of a plan's pages, which precede the view of their merge in the log.
+    /// Keeps a page for the next merge entry, at least until a command of a later view is applied.
     mutating func stage(_ page: any Page, at position: Position)
 
     /// Takes over what ``plan(_:)`` made; called on every replica, in log order.
@@ -41,6 +41,9 @@ package protocol StateMachine: Sendable {
 
     /// The pages that ``snapshot()`` names.
     var pages: [any Page] { get }
+
+    /// About the size of the snapshot with its pages; cheaper to get than either.
+    var transferBytes: Int { get }
 
     /// Reads and hashes a page.
     func page(decoding bytes: [UInt8]) throws(WireError) -> any Page
@@ -88,13 +91,16 @@ package struct LosingBranch: Sendable {
 
     /// A command that both branches have run.
     package struct RepeatedCommand: Sendable {
-        package let command: Command
+        /// `nil` if neither log has it any more.
+        package let command: Command?
         /// `nil` if the winner has forgotten the command, and so only may have run it.
         package let onWinner: Position?
         /// `nil` if the loser has forgotten the command, and so only may have run it.
         package let onLoser: Position?
-        /// Its result on the losing branch, if that is still known.
-        package let result: [UInt8]?
+        /// Its results on either branch, as far as they are still known.
+        package let results: [[UInt8]]
+        /// Whether its origin is a member of the losing view.
+        package var isOriginOnLoser: Bool = false
     }
 
     /// A command and what it gave.
@@ -114,7 +120,7 @@ package struct MergePlan: MergePlanner {
     package var outcomes: [MergeOutcome]
     /// For ``StateMachine/merge(_:buried:at:)``; empty if nothing changes.
     package var patch: [UInt8]
-    /// What is too large for the patch; see ``StateMachine/stage(_:at:)``.
+    /// The pages that the patch names and the winner's state lacks; see ``StateMachine/stage(_:at:)``.
     package var pages: [any Page] = []
 
     /// A plan.
@@ -135,6 +141,8 @@ extension StateMachine {
     // A machine whose state stays small has no pages.
 
     package var pages: [any Page] { [] }
+
+    package var transferBytes: Int { snapshot().count }
 
     package func page(decoding bytes: [UInt8]) throws(WireError) -> any Page {
         throw .invalid(at: 0)

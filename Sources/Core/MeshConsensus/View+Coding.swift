@@ -170,7 +170,7 @@ package enum ConsensusLimits {
     /// Bytes of a snapshot that is accepted.
     package static let snapshotBytes = 16 << 20
     /// Bytes of the pages that a snapshot or a branch may name.
-    package static let pagedBytes: Int = 320 << 20
+    package static let pagedBytes: Int = 1 << 30
     /// Pages of one request, which fits into a datagram.
     package static let pagesPerRequest: Int = 32
     /// Heads named in a JOIN.

@@ -20,7 +20,7 @@ package enum Command: Sendable {
         invites: [LastingInvites.Entry] = []
     )
     /// The outcome of ``Event/store(_:)``.
-    case stored(UInt64, isStored: Bool)
+    case stored(UInt64, StorageWrite.Outcome)
     /// Take a key and its programs out of the room for good. Answered by `removed`.
     indirect case remove(RequestID, NodeID)
     /// Ask the programs that this node has admitted to leave the room.

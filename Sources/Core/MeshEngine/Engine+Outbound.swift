@@ -17,9 +17,9 @@ extension Engine {
             createRoom(name, policy, request: request, now: now)
         case .resumeRoom(let request, let record, let state, let invites):
             resume(record, from: state, invites: invites, request: request, now: now)
-        case .stored(let id, let isStored):
-            runtime?.consensus.finishWrite(id, isStored: isStored, now: now)
-            if !isStored { transition(.stalled, now: now) }
+        case .stored(let id, let outcome):
+            runtime?.consensus.finishWrite(id, outcome, now: now)
+            if outcome != .stored { transition(.stalled, now: now) }
         case .remove(let request, let node):
             remove(node, request: request, now: now)
         case .dismissPrograms:

@@ -111,6 +111,9 @@ extension Engine {
     /// Whether the room's state is still the stored one, whose processes may all have ended.
     package var isRecovering: Bool { runtime?.consensus.isRecovering == true }
 
+    /// `nil` unless a large state is on its way, without which this node cannot be with the others.
+    package var transferProgress: CatchUpProgress? { runtime?.consensus.progress }
+
     /// Whether the stored state may lack something that this node has acknowledged.
     package var isStale: Bool { runtime?.consensus.isStale == true }
 

@@ -1,3 +1,4 @@
+import MeshConsensus
 import MeshTransport
 import MeshWire
 
@@ -7,7 +8,7 @@ extension Command {
     var isTraffic: Bool {
         switch self {
         case .messaging, .attachment, .submit, .read: true
-        case .stored(_, let isStored): isStored
+        case .stored(_, let outcome): outcome == .stored
         default: false
         }
     }

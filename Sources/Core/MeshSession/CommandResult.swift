@@ -113,6 +113,8 @@ package enum RoomResource: UInt8, CaseIterable, Sendable {
     case locks = 10
     /// Bytes of the commands after a state machine's snapshot.
     case log = 11
+    /// Bytes of the losing values in open conflicts.
+    case conflicts = 12
 }
 
 extension CommandResult {

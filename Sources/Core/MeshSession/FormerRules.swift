@@ -1,6 +1,6 @@
 // How the log entries and states that earlier versions have stored are read. No live room follows these
 // rules: its first view names the current ones. Version 0 is that of Huddle 1.0 and before, version 1
-// that of Huddle 1.1, and version 2 that of storage format 12.
+// that of Huddle 1.1, and versions 2 and 3 those of the storage formats 12 and 13.
 
 package import MeshConsensus
 import MeshWire
@@ -18,6 +18,13 @@ extension RulesVersion {
 
     /// Whether a session has a ``WriteHistory``, and its values outlast writers that have no disk.
     var tracksWrites: Bool { self >= .finalWrites }
+
+    /// Whether conflicts are paged and unbounded, and no merge ends a session that has data.
+    var mergesLosslessly: Bool { self >= .losslessMerges }
+    /// Whether each session can have an import under way.
+    var importsSessionsApart: Bool { self >= .losslessMerges }
+    /// The cost of a state machine's backlog beyond which the application of a merge dropped commands.
+    var mergedBacklogBytes: Int? { mergesLosslessly ? nil : 3 << 20 }
 
     private static let initialLimits: StateLimits = StateLimits(
         keys: 1024,
@@ -60,6 +67,13 @@ extension RoomState {
             }
             events.append(.sessionChanged(sessions[index].id))
         }
+        if next.mergesLosslessly, !rules.mergesLosslessly {
+            // As above, the pages depended on it.
+            let listed: [Conflict] = conflicts.conflicts
+            conflicts.groups = []
+            conflicts.add(listed, paging)
+            staged = StagedPages()
+        }
         rules = next
     }
 
@@ -86,6 +100,43 @@ extension RoomState {
         let losers: RulesVersion = RulesVersion(prefixOf: patch.raw)
         adopt(min(losers, .current))
         return Array(patch.dropFirst(losers.prefix.count))
+    }
+
+    /// Reads the conflicts that a snapshot of earlier rules has inline.
+    @_lifetime(reader: copy reader)
+    mutating func readFormerConflicts(_ reader: inout ByteReader) throws(WireError) {
+        var listed: [Conflict] = []
+        for _ in 0..<(try reader.readCount(limit: rules.mergesLosslessly ? 0 : 1024)) {
+            let next: Conflict = try Conflict(reading: &reader)
+            guard listed.last.map({ $0.id < next.id }) ?? true else {
+                throw .invalid(at: reader.offset)
+            }
+            listed.append(next)
+        }
+        conflicts.add(listed, paging)
+    }
+
+    /// Lists the conflicts of a stored merge, within 1,024 keys, 256 sides for each, and 1 MiB.
+    mutating func replayFormer(conflicts added: [Conflict], unlisted: UInt32) {
+        var byteCount: Int = conflicts.conflicts.reduce(0) { $0 + $1.byteCount }
+        var dropped: Int = Int(unlisted)
+        for conflict in added {
+            let old: Conflict? = conflicts[conflict.id]
+            let lost: [Conflict.Side] = (old?.lost ?? []) + conflict.lost
+            var new: Conflict = conflict
+            new.ancestor = old?.ancestor ?? new.ancestor
+            new.lost = lost.suffix(256)
+            let total: Int = byteCount - (old?.byteCount ?? 0) + new.byteCount
+            guard old != nil || conflicts.count < 1024, total <= 1 << 20 else {
+                dropped += conflict.lost.count
+                continue
+            }
+            dropped += lost.count - new.lost.count
+            byteCount = total
+            conflicts.remove([new.id], paging)
+            conflicts.add([new], paging)
+        }
+        conflicts.unlisted = UInt32(clamping: Int(conflicts.unlisted) + dropped)
     }
 
     /// Gives every member a place in a standing session that Huddle 1.0 started with 33.

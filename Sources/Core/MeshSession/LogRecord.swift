@@ -64,9 +64,7 @@ extension ByteWriter {
         write(record.position)
         write(record.author)
         write(record.draft)
-        guard let stamp = record.stamp else { return }
-        write(stamp.writer)
-        write(stamp.kind.rawValue)
+        record.stamp?.encode(into: &self)
     }
 }
 
@@ -90,7 +88,7 @@ extension ByteReader {
             position: try readPosition(),
             author: try read(),
             draft: try readDraft(limit: Limits.valueBytes),
-            stamp: isStamped ? CommandStamp(writer: try read(), kind: try readCase()) : nil
+            stamp: isStamped ? try CommandStamp(reading: &self) : nil
         )
     }
 }

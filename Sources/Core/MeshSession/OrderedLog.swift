@@ -88,7 +88,7 @@ package struct OrderedLog: Hashable, Sendable {
         }
         machine?.writers.advance(batch.writer, to: batch.last, at: position)
         machine?.writers.evictExcess()
-        let stamp = CommandStamp(writer: batch.writer, kind: .original)
+        let stamp = CommandStamp(writer: batch.writer, kind: .original, version: batch.version)
         return zip(count + 1...batch.last, batch.payloads).map {
             append(LogDraft(number: $0, payload: $1), stamp, by: author, at: position)
         }
@@ -102,7 +102,7 @@ package struct OrderedLog: Hashable, Sendable {
         at position: Position
     ) -> [LogRecord] {
         guard var writers = machine?.writers else { return [] }
-        let backlogLimit: Int = min(MachineLimits.mergedBacklogBytes, backlogBytes + space)
+        let backlogLimit: Int = backlogBytes + space
         var appended: [LogRecord] = []
         var lost: UInt128 = 0
         for record in records {
@@ -114,7 +114,11 @@ package struct OrderedLog: Hashable, Sendable {
                 lost += UInt128(record.draft.number - writers[writer] - 1)
                 writers.advance(writer, to: record.draft.number, at: position)
             }
-            let stamp = CommandStamp(writer: writer, kind: isNew ? .replayed : .duplicate)
+            let stamp = CommandStamp(
+                writer: writer,
+                kind: isNew ? .replayed : .duplicate,
+                version: record.stamp?.version ?? 0
+            )
             appended.append(append(record.draft, stamp, by: record.author, at: position))
         }
         for entry in losers.entries where entry.count > writers[entry.writer] {

@@ -35,11 +35,13 @@
 //   0x40 acknowledgeConflict   subject u8 · text key
 //   0x101 acceptMove, 0x102 rejectMove   as append and refuseMove · mark · allowsAppends u8
 //   0x103 declineHosting   empty
-//   0x104 appendCommands   writer u64 · previous u64 · n · n × blob, n ≤ 64
+//   0x104 appendCommands   writer u64 · previous u64 · n · n × blob, n ≤ 64 · version u32, unless it is 0
 //   0x105 saveSnapshot     text name · version u32 · mark · blob · replacing position 24
 //   0x106 importValues     number u64 · 0 begin: isReplacing u8 | 1 part: index u32 · as edit
 //                          | 2 commit: parts u32 | 3 cancel
 //   0x107 setPolicy        policy (see PartitionPolicy) · isChange u8
+//   0x408 acknowledgeConflicts   n · n × receipt (see Conflict+Coding.swift), n ≤ 200
+//   0x409 listUndoneCommands     as edit
 //   mark                count u64 · position 24
 //   expectation         0 anything | 1 absent | 2 version: position 24 | 3 value: blob
 
@@ -63,7 +65,9 @@ extension RoomCommand {
     package init(type number: UInt16, payload: [UInt8]) throws(RoomCommandError) {
         guard let type = CommandType(rawValue: number) else { throw .unknownType(number) }
         do throws(WireError) {
-            let isLarge: Bool = type == .edit || type == .saveSnapshot || type == .importValues
+            let isLarge: Bool =
+                type == .edit || type == .saveSnapshot || type == .importValues
+                || type == .listUndoneCommands
             guard payload.count <= (isLarge ? Limits.editBytes : Limits.commandBytes) else {
                 throw .overLimit(UInt64(payload.count), at: 0)
             }
@@ -147,7 +151,10 @@ extension RoomCommand {
         case .acknowledgeConflict(let subject, let key):
             writer.write(subject.rawValue)
             writer.writeString(key)
-        case .edit(let edits):
+        case .acknowledgeConflicts(let receipts):
+            writer.writeCount(receipts.count)
+            for receipt in receipts { receipt.write(to: &writer) }
+        case .edit(let edits), .listUndoneCommands(let edits):
             writer.writeCount(edits.count)
             for edit in edits { edit.encode(into: &writer) }
         case .append(let draft):
@@ -266,6 +273,14 @@ extension RoomCommand {
             )
         case .edit:
             command = .edit(try ValueEdit.readList(&reader))
+        case .listUndoneCommands:
+            command = .listUndoneCommands(try ValueEdit.readList(&reader))
+        case .acknowledgeConflicts:
+            var receipts: [ConflictReceipt] = []
+            for _ in 0..<(try reader.readCount(limit: ConflictReceipt.batchLimit)) {
+                receipts.append(try ConflictReceipt(reading: &reader))
+            }
+            command = .acknowledgeConflicts(receipts)
         case .importValues:
             command = .importValues(try reader.read(), try ImportStep(reading: &reader))
         case .append:

@@ -94,6 +94,10 @@ package enum RoomCommand: Hashable, Sendable {
     case importValues(UInt64, ImportStep)
     /// 0x107: sets the room's policy; unless `isChange`, only if it has none.
     case setPolicy(PartitionPolicy, isChange: Bool)
+    /// 0x408: acknowledges conflicts of any session, but none that has gained a losing side since it was seen.
+    case acknowledgeConflicts([ConflictReceipt])
+    /// 0x409: lists commands of the session's state machine that merges have undone, by their IDs.
+    case listUndoneCommands([ValueEdit])
 }
 
 extension RoomCommand {
@@ -177,6 +181,8 @@ package enum CommandType: UInt16, CaseIterable, Sendable {
     case saveSnapshot = 0x105
     case importValues = 0x106
     case setPolicy = 0x107
+    case acknowledgeConflicts = 0x408
+    case listUndoneCommands = 0x409
 }
 
 extension CommandType {
@@ -377,6 +383,8 @@ extension RoomCommand {
         case .saveSnapshot: .saveSnapshot
         case .importValues: .importValues
         case .setPolicy: .setPolicy
+        case .acknowledgeConflicts: .acknowledgeConflicts
+        case .listUndoneCommands: .listUndoneCommands
         }
     }
 
@@ -422,6 +430,14 @@ extension RoomCommand {
         case .importValues(_, .part(_, let edits)):
             guard edits.allSatisfy({ $0.value != nil }) else { throw .invalid }
             try RoomCommand.edit(edits).validate()
+        case .listUndoneCommands(let commands):
+            try Self.require(commands.count, atMost: ValueEdit.countLimit)
+            for command in commands {
+                try Self.require(command.key.utf8.count, atMost: MachineRemains.idBytes)
+                try Self.validate(key: command.key, bytes: command.value ?? [])
+            }
+        case .acknowledgeConflicts(let receipts):
+            try Self.require(receipts.count, atMost: ConflictReceipt.batchLimit)
         case .append(let draft), .acceptMove(let draft, _):
             try Self.require(draft.payload.count, atMost: Limits.valueBytes)
         case .refuseMove(_, let note), .rejectMove(_, let note, _):

@@ -88,6 +88,7 @@ extension RoomEvent {
         // Its real size would push the events before it off the record at once.
         case .valuesReplaced: SessionLimits.recentBytes / 2
         case .logAppended(_, let record) where record.stamp != nil: record.payload.count
+        case .conflictFound(let conflict): conflict.byteCount
         case .activityChanged(_, let activity): activity.byteCount
         case .sessionStarted(let session): session.byteCount
         case .attachmentAdded(_, let record): record.entry.byteCount

@@ -19,8 +19,10 @@ extension RoomState {
         case .startSession(let blueprint):
             return try start(record.session, blueprint, by: origin, at: position)
         case .acknowledgeConflict(let subject, let key):
-            try acknowledge(record.session, subject, key)
+            try acknowledge(Conflict.ID(record.session, subject, key))
             return .done
+        case .acknowledgeConflicts(let receipts):
+            return .counted(Int64(acknowledge(receipts)), version: position)
         case .requestLock(let name, let number):
             try locks.enqueue(number, of: origin, for: name, in: record.session, at: position)
             return .done
@@ -74,7 +76,7 @@ extension RoomState {
         switch command {
         case .setProfile, .startSession, .endSession, .join, .expire, .playback,
             .acknowledgeConflict, .removeEphemeral, .requestLock, .releaseLock, .expireLocks,
-            .setPolicy:
+            .setPolicy, .acknowledgeConflicts:
             preconditionFailure("handled above: \(command.type)")
         case .leave:
             remove(caller.id, fromSessionAt: index, .left)
@@ -123,6 +125,10 @@ extension RoomState {
         case .saveSnapshot(let snapshot, let previous):
             try requireControl(caller, sessionAt: index)
             try save(snapshot, replacing: previous, sessionAt: index, at: position)
+            return .done
+        case .listUndoneCommands(let commands):
+            try requireControl(caller, sessionAt: index)
+            try list(undone: commands, in: record.session, at: position)
             return .done
         case .declineHosting:
             for place in sessions[index].participants.indices

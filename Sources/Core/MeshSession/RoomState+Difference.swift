@@ -21,16 +21,7 @@ struct RoomDifference {
             events.append(.memberLeft(member.process))
         }
         for member in new.members { append(member, from: old.member(member.process)) }
-        for conflict in new.conflicts.conflicts
-        where old.conflicts.conflict(conflict.session, conflict.subject, conflict.key) != conflict {
-            events.append(.conflictFound(conflict))
-        }
-        for conflict in old.conflicts.conflicts
-        where new.conflicts.conflict(conflict.session, conflict.subject, conflict.key) == nil {
-            events.append(
-                .conflictSettled(conflict.session, conflict.subject, key: conflict.key)
-            )
-        }
+        events += Self.events(from: old.conflicts, to: new.conflicts)
         for session in new.sessions {
             if let before = old.session(session.id), session.continues(before) {
                 append(session, from: before)
@@ -142,6 +133,19 @@ struct RoomDifference {
         for record in journal where !former.contains(record.entry.id) {
             events.append(.attachmentAdded(id, record))
         }
+    }
+
+    /// Returns an event for each of the first conflicts that differ; the list itself has the others.
+    static func events(from old: ConflictList, to new: ConflictList) -> [RoomEvent] {
+        var byteCount: Int = 0
+        return ConflictDifference(from: old, to: new).prefix(SessionLimits.conflictEvents).sorted()
+            .compactMap { id in
+                guard let conflict = new[id] else {
+                    return .conflictSettled(id.session, id.subject, key: id.key)
+                }
+                defer { byteCount += conflict.byteCount }
+                return byteCount < SessionLimits.recentBytes / 2 ? .conflictFound(conflict) : nil
+            }
     }
 
     /// Returns an event for each removal and then for each write, or else one for all.

@@ -76,10 +76,18 @@ extension RoomState {
 
     mutating func take(_ replay: LogReplay, into id: SessionID, at position: Position) {
         guard let index = sessionIndex(id) else { return }
-        let space: Int = limits.spaceForOtherData(in: sessions)
-        for record in replay.apply(to: &sessions[index].log, space: space, at: position) {
-            events.append(.logAppended(id, record))
-        }
+        // The plan has reserved the space, and has kept what did not fit.
+        let space: Int =
+            rules.mergesLosslessly
+            ? MachineLimits.logBytes - sessions[index].log.byteCount
+            : limits.spaceForOtherData(in: sessions)
+        let records: [LogRecord] = replay.apply(
+            to: &sessions[index].log,
+            space: space,
+            backlogLimit: rules.mergedBacklogBytes,
+            at: position
+        )
+        for record in records { events.append(.logAppended(id, record)) }
         events.append(.sessionChanged(id))
     }
 

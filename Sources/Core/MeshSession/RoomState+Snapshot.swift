@@ -18,10 +18,9 @@
 //   extended:                  bit 7 of lifetime adds declinesHosting u8 to each participant,
 //                              and hasMachine u8 before the log (see OrderedLog)
 //   written:                   bit 6 of lifetime adds isFinal u8 to each value, and at the end
-//                              hasFinalWrites u8 · lastMergeable position · lastDeletion position
+//                              the history of its writes (see WriteHistory)
 //   content                0 bytes: blob | 1 counter: i64 | 2 set: blobs, sorted
-//   conflicts, sorted:     session 16 · subject u8 · text key · known u8 (· content) · side
-//                          lost: side …          side: present u8 (· content) · author 16 · version
+//   conflicts, sorted (see Conflict+Coding.swift); none from version 4 of the rules on, which pages them
 //   unlisted u32
 //   leases, in version 2:  locks (see LockTable) · for each session, the indexes of its ephemeral values
 //   revisions, unless all are zero:   position … of each journal record, in the order above
@@ -52,6 +51,12 @@ extension RoomState {
 
     package var pages: [any Page] { pagedValues.pages }
 
+    package var transferBytes: Int {
+        let tables: [ValueTable] = conflicts.groups.flatMap(\.tables) + imports.map(\.table)
+        return tables.reduce(byteCount) { $0 + $1.byteCount }
+            + staged.pages.reduce(0) { $0 + $1.bytes.count }
+    }
+
     package func page(decoding bytes: [UInt8]) throws(WireError) -> any Page {
         try ValuePage(decoding: bytes, digest: paging.digest)
     }
@@ -59,14 +64,15 @@ extension RoomState {
     private static let pagedVersion: UInt8 = 3
 
     /// A table of one page stays inline, which spares a small room the round trip for it.
-    private var pagedValues: PagedValues {
+    var pagedValues: PagedValues {
         let large: [RoomSession] = sessions.filter {
             rules.pagesValues && $0.values.directory.count > 1
         }
         return PagedValues(
             staged: staged,
-            pendingImport: pendingImport,
-            tables: large.map { PagedTable(session: $0.id, values: $0.values) }
+            imports: imports,
+            tables: large.map { PagedTable(session: $0.id, values: $0.values) },
+            conflicts: rules.mergesLosslessly ? conflicts : nil
         )
     }
 
@@ -84,8 +90,9 @@ extension RoomState {
         }
         writer.writeCount(sessions.count)
         for session in sessions { session.write(to: &writer) }
-        writer.writeCount(conflicts.conflicts.count)
-        for conflict in conflicts.conflicts { conflict.write(to: &writer) }
+        let inline: [Conflict] = rules.mergesLosslessly ? [] : conflicts.conflicts
+        writer.writeCount(inline.count)
+        for conflict in inline { conflict.write(to: &writer) }
         writer.write(conflicts.unlisted)
         if hasLeases { writeLeases(to: &writer) }
         for revision in revisions { writer.write(revision) }
@@ -107,7 +114,12 @@ extension RoomState {
         _ = try reader.readBytes(restored.rules.prefix.count)
         var version: UInt8 = try reader.read()
         let paged: PagedValues? =
-            version == Self.pagedVersion ? try PagedValues(reading: &reader, pages: pages) : nil
+            version == Self.pagedVersion
+            ? try PagedValues(
+                reading: &reader,
+                hasConflicts: restored.rules.mergesLosslessly,
+                pages: pages
+            ) : nil
         if paged != nil { version = try reader.read() }
         guard version == 1 || version == 2 else { throw .unknownType(version, at: 0) }
         if try reader.readFlag() { restored.policy = try PartitionPolicy(reading: &reader) }
@@ -134,12 +146,8 @@ extension RoomState {
             guard restored.slotIndex(session.slot) == nil else { throw .invalid(at: start) }
             restored.sessions.append(session)
         }
-        for _ in 0..<(try reader.readCount(limit: SessionLimits.conflicts)) {
-            let start = reader.offset
-            guard restored.conflicts.append(try Conflict(reading: &reader)) else {
-                throw .invalid(at: start)
-            }
-        }
+        restored.conflicts = paged?.conflicts ?? ConflictList()
+        try restored.readFormerConflicts(&reader)
         restored.conflicts.unlisted = try reader.read()
         if version == 2 { try restored.readLeases(&reader) }
         if reader.remaining > 0 { try restored.readRevisions(&reader) }
@@ -155,7 +163,7 @@ extension RoomState {
             restored.sessions[index].values = table.values
         }
         restored.staged = paged?.staged ?? StagedPages()
-        restored.pendingImport = paged?.pendingImport
+        restored.imports = paged?.imports ?? []
         restored.position = nil
         restored.events.removeAll()
         self = restored

@@ -114,22 +114,29 @@ extension RoomState {
         sessionAt index: Int,
         at position: Position
     ) throws(CommandRefusal) -> CommandResult {
-        let own: ValueImport? = pendingImport.flatMap {
-            $0.owner == writer.author && $0.number == number ? $0 : nil
+        let session: SessionID = sessions[index].id
+        let own: ValueImport? = imports.first {
+            $0.session == session && $0.owner == writer.author && $0.number == number
         }
         switch step {
         case .begin(let isReplacing):
-            pendingImport = ValueImport(
+            if !rules.importsSessionsApart { imports = [] }
+            let next: ValueImport = ValueImport(
                 into: sessions[index],
                 by: writer.author,
                 number: number,
                 isReplacing: isReplacing
             )
+            replaceImport(of: session, with: next)
         case .part(let part, let edits):
             guard var next = own, next.partCount == part else { throw .stale }
             next.add(edits, by: writer, paging)
-            try requireRoom(forValues: next.table.totals, sessionAt: index)
-            pendingImport = next
+            try requireRoom(
+                forValues: next.table.totals,
+                sessionAt: index,
+                reserved: importGrowth(outside: session)
+            )
+            replaceImport(of: session, with: next)
         case .commit(let parts):
             guard let own, own.partCount == parts else { throw .stale }
             let table: ValueTable = own.result(
@@ -138,23 +145,36 @@ extension RoomState {
                 paging
             )
             try requireRoom(forValues: table.totals, sessionAt: index)
-            pendingImport = nil
+            replaceImport(of: session, with: nil)
             replaceValues(with: table, sessionAt: index)
             return .stored(version: position)
-        case .cancel: if own != nil { pendingImport = nil }
+        case .cancel: if own != nil { replaceImport(of: session, with: nil) }
         }
         return .done
+    }
+
+    private mutating func replaceImport(of session: SessionID, with next: ValueImport?) {
+        imports.removeAll { $0.session == session }
+        if let next { imports.insert(next, at: imports.partitionPoint { $0.session > session }) }
+    }
+
+    /// Returns the bytes that the imports into other sessions will add; together they must fit into the room.
+    private func importGrowth(outside id: SessionID) -> Int {
+        imports.filter { $0.session != id }.reduce(0) {
+            $0 + max(0, $1.table.byteCount - (session($1.session)?.values.byteCount ?? 0))
+        }
     }
 
     /// Throws if a session's values would grow past a limit by having these totals.
     private func requireRoom(
         forValues totals: ValueTotals,
-        sessionAt index: Int
+        sessionAt index: Int,
+        reserved: Int = 0
     ) throws(CommandRefusal) {
         try limits.growth(
             from: sessions[index].values.totals,
             to: totals,
-            space: limits.roomBytes - limits.usage(of: sessions)
+            space: limits.roomBytes - limits.usage(of: sessions) - reserved
         )
     }
 

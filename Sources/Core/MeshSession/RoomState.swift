@@ -26,8 +26,8 @@ package struct RoomState: Sendable {
     /// The last entry that was applied; `nil` from a restore to the next one.
     package internal(set) var position: Position? = .zero
 
-    /// The room has at most one, so that unfinished imports cannot multiply its memory.
-    var pendingImport: ValueImport?
+    /// The unfinished imports, sorted by session; each session has at most one.
+    var imports: [ValueImport] = []
     var staged: StagedPages = StagedPages()
 
     var events: RecentEvents
@@ -118,7 +118,7 @@ package struct RoomState: Sendable {
     /// every replica; nothing traps.
     package mutating func result(of record: Command, at position: Position) -> CommandResult {
         begin(at: position)
-        if !staged.pages.isEmpty { staged = StagedPages() }
+        if !staged.pages.isEmpty, staged.epoch != position.epoch { staged = StagedPages() }
         if rules < .current, let result = replayFormer(record, at: position) { return result }
         guard let command = try? RoomCommand(type: record.type, payload: record.payload) else {
             return .refused(.malformed)
@@ -126,6 +126,7 @@ package struct RoomState: Sendable {
         do {
             try command.validate()
             guard record.fences.allSatisfy(locks.upholds) else { return .refused(.fenced) }
+            if !record.requiresPrimary { try requireSpaceForConflicts(command) }
             let result: CommandResult = try perform(command, from: record, at: position)
             if command.isLasting, rules.tracksWrites, let index = sessionIndex(record.session) {
                 sessions[index].writes.record(
@@ -143,10 +144,8 @@ package struct RoomState: Sendable {
     mutating func begin(at position: Position) {
         self.position = position
         events.begin(at: position)
-        if let pending = pendingImport, session(pending.session)?.participant(pending.owner) == nil
-        {
-            pendingImport = nil
-        }
+        guard !imports.isEmpty else { return }
+        imports = imports.filter { session($0.session)?.participant($0.owner) != nil }
     }
 
     package var limits: StateLimits { rules.limits }
@@ -190,9 +189,12 @@ extension RoomState: StateMachine {
     /// that was then refused. Bytes that are no result are compared as they are.
     package func isSameOutcome(of command: Command, _ left: [UInt8]?, _ right: [UInt8]?) -> Bool {
         guard let left, let right else {
+            // The side that has forgotten a deletion's result is the one that its origin has heard.
+            if command.type == CommandType.delete.rawValue {
+                return (left ?? right) == CommandResult.done.encoded
+            }
             // Only what expects something can have been done here and refused there.
             return command.type != CommandType.compareAndSet.rawValue
-                && command.type != CommandType.delete.rawValue
         }
         guard let former = try? CommandResult(decoding: left),
             let latter = try? CommandResult(decoding: right)

@@ -39,10 +39,10 @@ package enum SessionLimits {
     package static let attachmentTypeBytes = 128
     /// Bytes of an attachment's metadata that stand in its entry.
     package static let attachmentMetadataBytes = 1024
-    /// Conflicts of a room that nobody has acknowledged.
-    package static let conflicts = RetentionLimits.standard.conflicts
-    /// Bytes of these conflicts, 1 MiB.
-    package static let conflictBytes = 1 << 20
+    /// The cost of the losing values in open conflicts, from which on mergeable writes are refused.
+    package static let conflictBytes: Int = 32 << 20
+    /// The conflicts of one step that get an event each.
+    package static let conflictEvents: Int = 1024
     /// Members of a room, present and absent.
     package static let members = Limits.members + absentMembers
     /// Members that are absent and not forgotten yet; the longest absent goes first.

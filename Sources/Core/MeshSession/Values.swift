@@ -4,7 +4,7 @@ package import MeshWire
 package struct StoredValue: Hashable, Sendable {
     /// What it is.
     package var content: ValueContent
-    /// The entry of the log that wrote it last.
+    /// The entry that wrote it last, on whichever branch; a merge that takes it over keeps that.
     package var version: Position
     /// The participant that wrote it last; it may be gone.
     package var author: ParticipantID
@@ -21,6 +21,11 @@ package struct StoredValue: Hashable, Sendable {
 
     /// The value as a merge sees it; the owner of an ephemeral one writes it again if it is missing.
     var lasting: StoredValue? { isEphemeral ? nil : self }
+
+    /// Returns whether both come from one write, whether or not it still counts as final.
+    static func isSameWrite(_ one: StoredValue?, _ other: StoredValue?) -> Bool {
+        one?.version == other?.version && one?.content == other?.content
+    }
 
     /// Returns whether it is an ephemeral value of this participant.
     package func isEphemeral(of owner: ParticipantID) -> Bool { isEphemeral && author == owner }

@@ -314,7 +314,7 @@ final class EngineScenario: ScenarioRun<EngineProcess> {
                 conflict.kept.content.map(text) == kept
                     && conflict.lost.contains { $0.content.map(text) == lost }
             } ?? false
-        case .noConflicts: process.room?.conflicts.conflicts.isEmpty ?? false
+        case .noConflicts: process.room?.conflicts.isEmpty ?? false
         default: false
         }
     }
@@ -367,7 +367,7 @@ final class EngineScenario: ScenarioRun<EngineProcess> {
 
     private func conflict(_ key: String, _ process: EngineProcess) -> Conflict? {
         guard let (session, key) = try? split(key) else { return nil }  // no key of this layer
-        return process.room?.conflicts.conflict(session, .value, key)
+        return process.room?.conflicts[Conflict.ID(session, .value, key)]
     }
 
     private func participants(

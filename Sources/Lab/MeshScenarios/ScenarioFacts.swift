@@ -147,11 +147,12 @@ enum MessageType: UInt8, CaseIterable, Sendable {
     case relay
     case prevote = 0x10
     case would, prepare, promise, reject, fetch, entries, install, installed
-    case handover, leave, leaveack, kicked, ended, planning
+    case handover, leave, leaveack, kicked
+    case planning = 0x1e
     case join = 0x20
-    case offer, chunk, chunkreq, pagereq, page
+    case offer, chunk, chunkreq, pagereq, page, preview
     case mergeoffer = 0x28
-    case forkpoints, branch, mergeend
+    case preparation, branch, mergeend, draft
     case readindex = 0x30
     case readack
 

@@ -109,24 +109,63 @@ struct MachineMergeTests {
         #expect(try await stage.wait { try await loser.submit(.add(100)) } == (onBoth ? 111 : 101))
     }
 
-    @Test("1 MiB of commands is replayed, and any beyond are counted", arguments: [65, 80])
-    func longPartition(count: Int) async throws {
+    @Test("a side takes 1.5 MiB of commands and refuses more, and the merge applies them all")
+    func longPartition() async throws {
         let stage = try await Stage(3, .available)
         let accounts = try await stage.replicas(Account())
         await stage.isolate(2)
-        try await stage.wait {
-            try await accounts[0].submit(.large, times: 20)
-            try await accounts[2].submit(.large, times: count)
-        }
+        try await stage.wait { try await accounts[0].submit(.large, times: 20) }
+        let error = try await stage.failure { try await accounts[2].submit(.large, times: 120) }
+        #expect(error?.kind == .refused && error?.mayTakeEffect == false)
+        let confirmed = accounts[2].state.balance
+        #expect((97...98).contains(confirmed))
         try await stage.heal()
-        for account in accounts {
-            let lost = account.reversals().drain().reduce(0) { $0 + $1.count }
-            #expect(account.state.balance + lost == 20 + count)
-            #expect((lost == 0) == (count == 65))
-        }
+        await stage.advance(5)
+        #expect(accounts.map(\.state.balance) == Array(repeating: 20 + confirmed, count: 3))
+        #expect(accounts.allSatisfy { $0.reversals().drain().isEmpty })
     }
 
-    @Test("a late program gets the newest 256 reversals, and the number of the others")
+    @Test("two offline users who meet first keep all their commands")
+    func offlineUsersMeet() async throws {
+        let stage = try await Stage(5, isDurable: true)
+        let accounts = try await stage.replicas(Account())
+        let members = stage.members
+        stage.simulation.network.partition([members[3]], [members[4]])
+        await stage.advance(2)
+        try await stage.wait {
+            for _ in 0..<90 {
+                for account in accounts[3...] { try await account.submit(.large, mergeable: true) }
+            }
+        }
+        stage.simulation.network.partition(Array(members[3...]))
+        await stage.advance(10)
+        #expect(accounts.map(\.state.balance) == [0, 0, 0, 180, 180])
+        try await stage.heal()
+        await stage.advance(5)
+        #expect(accounts.allSatisfy { $0.state.balance == 180 })
+    }
+
+    @Test("an old replica stops at a newer command that a merge brings")
+    func newerCommand() async throws {
+        struct NewAccount: ReplicableState {
+            static let machineName = Account.machineName
+            static let machineVersion: UInt32 = 2
+            var balance = 0
+            var balances: Set<Int> = []
+            var ballast = ""
+            mutating func apply(_: Account.Command) { balance += 1000 }
+        }
+        let stage = try await Stage(3)
+        let old = try await stage.run(0) { try await $0.replicate(Account()) }
+        let new = try await stage.run(2) { try await $0.replicate(NewAccount()) }
+        await stage.isolate(2)
+        try await stage.wait { try await new.submit(.add(1), mergeable: true) }
+        try await stage.heal()
+        #expect(old.failure?.kind == .upgradeNeeded && old.state.balance == 0)
+        #expect(new.state.balance == 1000)
+    }
+
+    @Test("a late program gets the newest 256 reversals, and the others as conflicts")
     func manyReversals() async throws {
         let stage = try await Stage(2, .available)
         let accounts = try await stage.replicas(Account(balance: 300))
@@ -140,5 +179,8 @@ struct MachineMergeTests {
         try await stage.wait { try await accounts[0].submit(.add(1)) }
         let late = try await stage.run(0) { try await $0.replicate(Account()).reversals().drain() }
         #expect(late.map(\.count) == [44] + Array(repeating: 1, count: 256))
+        let conflicts = try await stage.run(0) { _ in try await Room.current().conflicts }
+        let recovered = try accounts[0].recover(from: conflicts).commands
+        #expect(recovered == Array(repeating: .add(-1), count: 44))
     }
 }

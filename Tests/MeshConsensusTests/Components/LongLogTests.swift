@@ -33,7 +33,7 @@ struct LongLogTests {
                 now: context.now
             )
             let write = try #require(next)
-            _ = writer.finish(write.id, isStored: true, now: context.now)
+            _ = writer.finish(write.id, .stored, now: context.now)
             snapshots.append(write.snapshots != nil)
         }
         #expect(snapshots == [true, false, false, true, false])
@@ -48,7 +48,7 @@ struct LongLogTests {
         }
         learner.log.verifier = CommandVerifier(verify: { $0.sequence != 2 }, digest: quickDigest)
         learner.connect(1)
-        var catchUp = CatchUp(from: peer(1), target: nil, &learner)
+        var catchUp = CatchUp(from: peer(1), goal: .learn, &learner)
         let offer = Message.offer(.delta(genesis: try #require(source.log.genesis), index: 0))
         let batch = try #require(source.log.batch(1...source.log.head, budget: 9999))
         for message in [offer, .entries(batch)] {

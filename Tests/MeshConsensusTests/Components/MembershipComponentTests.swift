@@ -51,7 +51,7 @@ import Testing
             later.log.sequence(.command(command(1, of: tag)))
         }
         learner.connect(1)
-        var catchUp = CatchUp(from: peer(1), target: nil, &learner)
+        var catchUp = CatchUp(from: peer(1), goal: .learn, &learner)
         let genesis = try #require(source.log.genesis)
         let batches = [source, later].compactMap { $0.log.batch(1...$0.log.head, budget: 9999) }
         for message in [Message.offer(.delta(genesis: genesis, index: 0))]
@@ -146,7 +146,7 @@ import Testing
         }
         var negotiators = sides.map { MergeNegotiator(now: $0.now) }
         let status = MergeNegotiator.Status(isElecting: false, isSteady: true)
-        negotiators[0].start(with: peer(2), status, &sides[0])
+        negotiators[0].meet(peer(2), status, &sides[0])
         var proposals: [Proposal] = []
         for turn in 0..<6 {
             let (from, to) = (turn % 2, 1 - turn % 2)
@@ -158,7 +158,7 @@ import Testing
             }
             for index in 0..<2 {
                 sides[index].pass(40)
-                negotiators[index].tick(status, &sides[index])
+                proposals += [negotiators[index].tick(status, &sides[index])].compactMap(\.self)
             }
         }
         #expect(Set(negotiators.map(\.verdict)) == [.won, .lost])

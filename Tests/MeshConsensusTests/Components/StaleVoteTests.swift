@@ -66,7 +66,7 @@ import Testing
         let detections = [4, 5, 6].map { log.detectHang(now: .zero + .seconds($0)) }
         #expect(detections == [false, true, false])
         #expect(log.isHalted && log.writeDeadline == nil)
-        _ = log.finishWrite(try #require(write).id, isStored: true, now: .zero + .seconds(60))
+        _ = log.finishWrite(try #require(write).id, .stored, now: .zero + .seconds(60))
         #expect(!log.isHalted)
         #expect(log.diskDelay(now: .zero + .seconds(60)) == .zero)
     }

@@ -10,7 +10,7 @@ package final class ControlClient {
     private static let systemSocket: String = "/run/huddle/node.sock"
 
     private let socket: UnixClient
-    private let path: String
+    package let path: String
     private var events: [ControlReply] = []
     /// Called regularly during a wait, which it ends by throwing.
     private let checkInterruption: () throws(ControlFailure) -> Void
@@ -165,7 +165,7 @@ package final class ControlClient {
     }
 
     /// The error for a request without a response.
-    func timeoutFailure(_ request: Pending, after timeout: Duration) -> ControlFailure {
+    package func timeoutFailure(_ request: Pending, after timeout: Duration) -> ControlFailure {
         ControlFailure(
             "timeOut",
             "the node did not answer '\(request.op)' within \(timeout.components.seconds) s",

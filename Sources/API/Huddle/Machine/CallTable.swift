@@ -113,7 +113,8 @@ struct CallTable<State: ReplicableState> {
         let commands: CommandBatch = CommandBatch(
             writer: last.writer,
             previous: last.number,
-            payloads: sent.map(\.request.payload)
+            payloads: sent.map(\.request.payload),
+            version: State.machineVersion
         )
         return Batch(commands: commands, terms: terms)
     }

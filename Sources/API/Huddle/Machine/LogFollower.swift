@@ -43,9 +43,6 @@ struct LogFollower<State: ReplicableState> {
         }
         if isPrimary {
             for entry in exchange(&unannounced, with: []) { store.announce(entry) }
-        } else if hasNewSnapshot, !isRebuilt {
-            // A side that never reaches the primary must not collect them without bound.
-            ReversalLedger.summarize(&unannounced)
         }
         previous = machine
         return (effects, isRebuilt)
@@ -56,5 +53,6 @@ struct LogFollower<State: ReplicableState> {
         var joiner = try StateReplica<State>(restoring: snapshot)
         _ = try joiner.advance(in: log)
         guard joiner.agrees(with: store.replica) else { throw .diverged }
+        store.adoptLedger(of: joiner)
     }
 }

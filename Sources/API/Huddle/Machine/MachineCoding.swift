@@ -1,3 +1,4 @@
+import MeshSession
 import MeshWire
 import MessageCoding
 
@@ -48,6 +49,20 @@ extension HuddleError {
         hint: "check that apply uses no clock, random number or order of a set or dictionary, "
             + "and that the state encodes all its properties"
     )
+
+    static let tooMuchUnmerged: HuddleError = HuddleError(
+        .refused,
+        "this side holds \(MachineLimits.backlogBytes >> 10) KiB of commands that the primary side lacks, and takes no more",
+        hint: "reconnect to the primary side, or call Room.adoptPrimary() if it is gone for good"
+    )
+
+    static func upgradeNeeded(to version: UInt32, from own: UInt32) -> HuddleError {
+        HuddleError(
+            .upgradeNeeded,
+            "the state has version \(version), and this program knows only \(own)",
+            hint: "upgrade this program"
+        )
+    }
 
     /// The session's log belongs to another state machine, or with `nil` to none.
     static func otherMachine(_ name: String?) -> HuddleError {

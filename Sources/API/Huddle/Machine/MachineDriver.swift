@@ -131,7 +131,11 @@ actor MachineDriver<State: ReplicableState> {
             if view.lacksDisk {
                 error = .unresponsive("no durable member was reached in time")
             } else if !view.isPrimary {
-                error = HuddleError(.timedOut, await port.node.primaryShortage, hint: Node.waysOut)
+                error = HuddleError(
+                    .timedOut,
+                    await port.node.primaryShortage,
+                    hint: await port.node.waysOut
+                )
             }
             calls.fail(with: error) { $0.deadline <= now }
         case .rejoin:
@@ -146,10 +150,6 @@ actor MachineDriver<State: ReplicableState> {
 
     private func writeNextBatch() async {
         await saveSnapshotIfDue()
-        // Older replicas must stop before they misread a command of this version.
-        guard view.log.machine?.snapshot.version == State.machineVersion || obstacle != nil else {
-            return await port.pause()
-        }
         if !view.isPrimary, let current = try? await port.view() { adopt(current) }
         guard isNeeded(.write), let batch = takeBatch() else { return }
         do {
@@ -214,6 +214,9 @@ actor MachineDriver<State: ReplicableState> {
                 if next.isFinal, error.kind == .suspended, !view.isPrimary { return false }
                 if isPermanent(error.refusal) {
                     var refusal: HuddleError = error
+                    if case .full(.log, _)? = error.refusal, !view.isPrimary {
+                        refusal = .tooMuchUnmerged
+                    }
                     refusal.mayTakeEffect =
                         isUncertain || !next.isFinal && view.epoch != start.epoch
                     throw refusal
@@ -239,7 +242,7 @@ actor MachineDriver<State: ReplicableState> {
     private func isPermanent(_ refusal: CommandRefusal?) -> Bool {
         switch refusal {
         case nil, .notJoined?, .notMember?: false
-        case .full(.log, _)?: obstacle != nil
+        case .full(.log, _)?: obstacle != nil || !view.isPrimary
         default: true
         }
     }
@@ -259,17 +262,19 @@ actor MachineDriver<State: ReplicableState> {
             return
         }
         obstacle = nil
-        guard
-            machine.snapshot.version < State.machineVersion
-                || SnapshotSchedule.isDue(in: view, for: written.writer)
-        else { return }
+        guard SnapshotSchedule.isDue(in: view, for: written.writer) else { return }
         let mark: LogMark = view.log.head
         do {
-            let snapshot: MachineSnapshot = try store.replica.snapshot()
+            let replica: StateReplica<State> = store.replica
+            let snapshot: MachineSnapshot = try replica.snapshot()
+            for part in replica.ledger.overflow {
+                _ = try await port.submit(.listUndoneCommands(part))
+            }
             adopt(try await port.submit(.saveSnapshot(snapshot, replacing: machine.savedAt)))
         } catch {
             if error.kind == .coding { stop(with: error) }
             if error.kind == .tooLarge { obstacle = (error, mark) }
+            if case .full(.conflicts, _)? = error.refusal { obstacle = (error, mark) }
         }
     }
 

@@ -57,6 +57,10 @@ final class ReplicaStore<State: ReplicableState>: Observable, Sendable {
         publishState()
     }
 
+    func adoptLedger(of other: StateReplica<State>) {
+        contents.withLock { $0.replica.adoptLedger(of: other) }
+    }
+
     /// Passes a reversal on, unless readers have it already.
     func announce(_ entry: ReversalLedger.Entry) {
         let command: State.Command? = entry.command.flatMap {

@@ -56,6 +56,34 @@ public final class Replicated<State: ReplicableState>: Observable, Sendable {
         store.reversals().retaining(self)
     }
 
+    /// Decodes the commands and states of this state machine that merges have kept among these conflicts.
+    ///
+    /// Each writer's commands are in their order. A state is that of a side which was primary too.
+    public func recover(
+        from conflicts: [Conflict]
+    ) throws(HuddleError) -> (commands: [State.Command], states: [State]) {
+        var commands: [State.Command] = []
+        var snapshots: [(name: Substring, bytes: [UInt8])] = []
+        let own: [Conflict] = conflicts.filter {
+            $0.subject == .machine && $0.session == port.session.id
+        }
+        for conflict in own.sorted(by: { $0.key < $1.key }) {
+            guard case .bytes(let bytes)? = conflict.lost.last?.content else { continue }
+            guard let name = MachineRemains.snapshotName(of: conflict.key) else {
+                commands.append(try MachineCoding.decode(bytes, as: "a command"))
+                continue
+            }
+            if snapshots.last?.name != name { snapshots.append((name, [])) }
+            snapshots[snapshots.count - 1].bytes += bytes
+        }
+        return (
+            commands,
+            try snapshots.map { part throws(HuddleError) in
+                try StateReplica<State>(decoding: part.bytes).state
+            }
+        )
+    }
+
     /// Applies a command on all replicas, at most once.
     ///
     /// - Parameters:

@@ -5,6 +5,7 @@ import MeshWire
 /// Finds the commands that merges have undone.
 ///
 /// It is part of each snapshot, so that a program which was not running during a merge still learns of them.
+/// Those that a snapshot has no space for are listed among the room's conflicts first.
 struct ReversalLedger: Codable, Sendable {
     struct Entry: Codable, Sendable {
         let id: String
@@ -18,7 +19,8 @@ struct ReversalLedger: Codable, Sendable {
                 id: id,
                 command: nil,
                 count: count,
-                reason: "commands from the losing side of a partition could not be recovered"
+                reason:
+                    "commands from the losing side of a partition could not be applied; the room's conflicts have them"
             )
         }
     }
@@ -32,7 +34,8 @@ struct ReversalLedger: Codable, Sendable {
         func bit(for number: UInt64) -> UInt64 { number <= newest ? 1 << (newest - number) : 0 }
     }
 
-    static let unlistedReason: String = "a merge undid commands that are no longer listed"
+    static let unlistedReason: String =
+        "a merge undid more commands; the room's conflicts have them"
     private static let entryLimit: Int = 256
     private static let byteLimit: Int = 128 << 10
 
@@ -70,34 +73,47 @@ struct ReversalLedger: Codable, Sendable {
 
     private mutating func add(_ record: LogRecord, _ stamp: CommandStamp, reason: String) -> Entry {
         let entry = Entry(
-            id: "\(stamp.writer)-\(record.draft.number)",
+            id: MachineRemains.id(writer: stamp.writer, number: record.draft.number),
             command: Data(record.payload),
             count: 1,
             reason: SafeText.clean(reason, toBytes: SessionLimits.noteBytes)
         )
         entries.append(entry)
-        Self.summarize(&entries)
         return entry
     }
 
-    /// Replaces the oldest entries beyond the limits with one that counts them.
-    static func summarize(_ entries: inout [Entry]) {
-        var bytes: Int = entries.reduce(0) { $0 + ($1.command?.count ?? 0) }
-        var dropped: Int = 0
-        var count: UInt32 = 0
-        while entries.count - dropped > entryLimit || bytes > byteLimit {
-            bytes -= entries[dropped].command?.count ?? 0
-            count &+= entries[dropped].count
-            dropped += 1
+    /// The commands that ``summarized`` only counts, in parts that each fit into one command of the room.
+    var overflow: [[ValueEdit]] {
+        let commands: [ValueEdit] = entries.prefix(excessCount).compactMap { entry in
+            entry.command.map { ValueEdit(key: entry.id, value: Array($0)) }
         }
-        guard dropped > 0 else { return }
+        return stride(from: 0, to: commands.count, by: MachineLimits.batchCount).map {
+            Array(commands[$0...].prefix(MachineLimits.batchCount))
+        }
+    }
+
+    /// The ledger with one entry that counts the oldest ones beyond the limits.
+    var summarized: ReversalLedger {
+        let excess: ArraySlice<Entry> = entries.prefix(excessCount)
+        guard let last = excess.last else { return self }
         // The summary takes the newest ID, so a program that has seen that entry skips it.
-        let summary = Entry(
-            id: entries[dropped - 1].id,
+        let summary: Entry = Entry(
+            id: last.id,
             command: nil,
-            count: count,
-            reason: unlistedReason
+            count: excess.reduce(0) { $0 &+ $1.count },
+            reason: Self.unlistedReason
         )
-        entries.replaceSubrange(..<dropped, with: [summary])
+        var ledger: ReversalLedger = self
+        ledger.entries.replaceSubrange(excess.indices, with: [summary])
+        return ledger
+    }
+
+    private var excessCount: Int {
+        var bytes: Int = 0
+        return entries.count
+            - entries.suffix(Self.entryLimit).reversed().prefix {
+                bytes += $0.command?.count ?? 0
+                return bytes <= Self.byteLimit
+            }.count
     }
 }

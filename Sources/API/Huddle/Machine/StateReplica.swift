@@ -30,16 +30,23 @@ struct StateReplica<State: ReplicableState>: Sendable {
     init(restoring snapshot: MachineSnapshot) throws(HuddleError) {
         guard snapshot.name == State.machineName else { throw .otherMachine(snapshot.name) }
         guard snapshot.version <= State.machineVersion else {
-            throw HuddleError(
-                .upgradeNeeded,
-                "the state has version \(snapshot.version), and this program knows only \(State.machineVersion)",
-                hint: "upgrade this program"
-            )
+            throw .upgradeNeeded(to: snapshot.version, from: State.machineVersion)
         }
-        let contents: Contents = try MachineCoding.decode(snapshot.bytes, as: "the snapshot")
-        self.init(try MachineCoding.decode(Array(contents.state), as: "the state"))
+        try self.init(decoding: snapshot.bytes)
         mark = snapshot.mark
+    }
+
+    /// Reads the bytes of a snapshot.
+    init(decoding bytes: [UInt8]) throws(HuddleError) {
+        let contents: Contents = try MachineCoding.decode(bytes, as: "the snapshot")
+        self.init(try MachineCoding.decode(Array(contents.state), as: "the state"))
         ledger = contents.ledger
+    }
+
+    /// Takes the ledger of an equal replica that began with a later snapshot, and so is shorter.
+    mutating func adoptLedger(of other: StateReplica) {
+        assert(mark == other.mark)
+        ledger = other.ledger
     }
 
     func snapshot() throws(HuddleError) -> MachineSnapshot {
@@ -55,7 +62,7 @@ struct StateReplica<State: ReplicableState>: Sendable {
             version: State.machineVersion,
             mark: mark,
             bytes: try MachineCoding.encode(
-                Contents(state: Data(bytes), ledger: ledger),
+                Contents(state: Data(bytes), ledger: ledger.summarized),
                 as: "the snapshot"
             )
         )
@@ -70,6 +77,9 @@ struct StateReplica<State: ReplicableState>: Sendable {
         for record in records {
             guard let stamp = record.stamp else {
                 preconditionFailure("a state machine's entries have stamps")
+            }
+            guard stamp.version <= State.machineVersion else {
+                throw .upgradeNeeded(to: stamp.version, from: State.machineVersion)
             }
             var reversal: ReversalLedger.Entry?
             if stamp.kind == .duplicate {

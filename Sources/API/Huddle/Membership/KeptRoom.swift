@@ -51,7 +51,7 @@ extension Node {
     /// Whether the room has lasting values, log entries, a state machine, or the losing values of a merge.
     package var holdsData: Bool {
         guard let room = driver.engine.room else { return false }
-        return !room.conflicts.conflicts.isEmpty
+        return !room.conflicts.isEmpty
             || room.sessions.contains {
                 $0.values.count > $0.values.totals.ephemeralCount || !$0.log.isUnused
             }

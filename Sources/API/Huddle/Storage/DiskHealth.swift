@@ -9,6 +9,7 @@ final class DiskHealth: Sendable {
 
     private struct State {
         var failures: [Part: String] = [:]
+        var isFull: Bool = false
         var notes: [String] = []
         /// When the running operation began.
         var busySince: Instant?
@@ -38,7 +39,18 @@ final class DiskHealth: Sendable {
     /// Why the last write of a part failed.
     subscript(part: Part) -> String? {
         get { state.withLock { $0.failures[part] } }
-        set { state.withLock { $0.failures[part] = newValue } }
+        set {
+            state.withLock {
+                $0.failures[part] = newValue
+                if part == .state { $0.isFull = false }
+            }
+        }
+    }
+
+    /// Whether the last write of the state has failed for lack of space, and so has changed nothing.
+    var isFull: Bool {
+        get { state.withLock { $0.isFull } }
+        set { state.withLock { $0.isFull = newValue } }
     }
 
     func note(_ text: String) {

@@ -187,11 +187,14 @@ final class RoomStorage {
         }
     }
 
-    /// Calls `completion` with whether the write and the record that it depends on are on disk.
-    func write(_ write: StorageWrite, completion: @escaping @Sendable (Bool) -> Void) {
+    /// Calls `completion` when the write and the record that it depends on are on disk, or have failed.
+    func write(
+        _ write: StorageWrite,
+        completion: @escaping @Sendable (StorageWrite.Outcome) -> Void
+    ) {
         guard let store, let database, let room = record?.secret.room,
             let path = databasePath(of: room)
-        else { return completion(false) }
+        else { return completion(.failed) }
         // A database that was not loaded has lost its record, and may hold the only copy of a write.
         if exchange(&openRoom, with: room) != room, store.hasDatabase(room) {
             enqueue { database.setAside(path) }
@@ -199,20 +202,23 @@ final class RoomStorage {
         enqueue { [health, folder, repair = makeRepair()] in
             let hadFailed: Bool = health[.state] != nil
             if hadFailed || health[.record] != nil || folder?.mayHaveChanged() != false { repair() }
-            // After a failure, only a write of the whole state may follow.
-            guard health[.record] == nil,
-                health[.state] == nil || hadFailed && write.replacesAll
-            else { return completion(false) }
+            // After a failure other than a full disk, only a write of the whole state may follow.
+            guard health[.state] == nil || hadFailed && (write.replacesAll || health.isFull) else {
+                return completion(.failed)
+            }
+            guard health[.record] == nil else { return completion(.rolledBack) }
             do throws(DatabaseError) {
                 try database.write(write, to: path)
                 health[.state] = nil
+                completion(.stored)
             } catch {
                 if case .damaged = error {
                     health.note("\(error), and is now '\(database.setAside(path))'")
                 }
                 health[.state] = error.description
+                if case .full = error { health.isFull = true }
+                completion(health.isFull ? .rolledBack : .failed)
             }
-            completion(health[.state] == nil)
         }
         // The kernel often queues the disk's thread behind this one, which goes on to verify and apply
         // earlier entries. That work can wait until the disk is busy.

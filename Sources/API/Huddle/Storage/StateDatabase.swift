@@ -34,6 +34,8 @@ package enum DatabaseError: Error, CustomStringConvertible {
     case damaged(path: String)
     case unreadable(path: String, message: String)
     case newerFormat(path: String, version: Int)
+    /// The disk has no space, and the database is as it was.
+    case full(path: String, message: String)
     case system(path: String, message: String)
 
     package var description: String {
@@ -42,7 +44,8 @@ package enum DatabaseError: Error, CustomStringConvertible {
         case .damaged(let path): "'\(path)' is damaged"
         case .newerFormat(let path, let version):
             "'\(path)' has format \(version), which only a newer version of Huddle can open"
-        case .unreadable(let path, let message), .system(let path, let message):
+        case .unreadable(let path, let message), .system(let path, let message),
+            .full(let path, let message):
             "cannot use '\(path)': \(message)"
         }
     }

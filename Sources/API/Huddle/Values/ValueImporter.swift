@@ -86,7 +86,7 @@ struct ValueImporter {
                 throw .failed(
                     HuddleError(
                         .refused,
-                        "another import or a partition interrupted the import; no value was changed",
+                        "another import into this session or a partition interrupted the import; no value was changed",
                         hint: "try again"
                     )
                 )

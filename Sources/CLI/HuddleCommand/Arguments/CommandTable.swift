@@ -459,13 +459,15 @@ let commandTable: [CommandSpecification] = [
                 + "restores them, each session in one step: all or none. '-' is standard input. --session selects one session.",
             "'conflicts' lists values that both sides of a partition changed: the version "
                 + "that was kept, the one that was discarded, and their authors. 'conflicts ack "
-                + "KEY' dismisses a conflict for all members without changing the value.",
+                + "KEY' dismisses a conflict for all members without changing the value, and 'conflicts ack --all' every one. "
+                + "'conflicts export [FILE]' saves them, and importing that file restores the newest losing value of each key, but no deletion.",
         ],
         examples: [
             "huddle values set colour red",
             "huddle values set colour blue --expect red",
             "huddle values export backup.json",
             "huddle values conflicts ack colour",
+            "huddle values conflicts export lost.json --ack",
         ],
         operandCount: 1...3,
         verbs: ["get", "set", "list", "delete", "watch", "export", "import", "conflicts"],
@@ -476,9 +478,12 @@ let commandTable: [CommandSpecification] = [
             .value(
                 "--about",
                 "SUBJECT",
-                "conflicts ack: value (default), activity, ending or session",
-                choices: ["value", "activity", "ending", "session"]
+                "conflicts ack: value (default), activity, ending, session or machine",
+                choices: ["value", "activity", "ending", "session", "machine"]
             ),
+            .flag("--all", "conflicts ack: dismiss every conflict"),
+            .flag("--ack", "conflicts export: dismiss the conflicts once they are saved"),
+            .value("--after", "CURSOR", "conflicts: continue a list that --limit has ended"),
             .flag(
                 "--local",
                 "read this node's copy without contacting the leader"
@@ -487,7 +492,7 @@ let commandTable: [CommandSpecification] = [
             .value("--default", "VALUE", "get: print this if the key has no value"),
             .flag("--ephemeral", "set: keep the value only while this command runs"),
             .value("--prefix", "TEXT", "list, watch: only the keys that begin with this"),
-            .value("--limit", "N", "list: only the first N keys"),
+            .value("--limit", "N", "list, conflicts: only the first N"),
             .flag("--initial", "watch: begin with the present values"),
             .flag("--replace", "import: also delete the values that the file lacks"),
             .flag("--no-newline", "get: do not add a newline after the value"),
@@ -838,8 +843,8 @@ let commandTable: [CommandSpecification] = [
             .value(
                 "--layer",
                 "LAYER",
-                "consensus, transport, daemon, office or apps (default: engine)",
-                choices: ["engine", "consensus", "transport", "daemon", "office", "apps"]
+                "consensus, transport, daemon, office, apps or merges (default: engine)",
+                choices: ["engine", "consensus", "transport", "daemon", "office", "apps", "merges"]
             ),
             .value("--shrink", "TIME", "time limit for minimizing a failure (default: 60s)"),
             .flag("--long", "with --scenario: include a folder's long scenarios"),

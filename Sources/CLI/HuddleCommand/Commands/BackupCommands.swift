@@ -24,12 +24,13 @@ enum BackupCommands {
         // Decoding a large list takes long enough for a person to interrupt it.
         try Signals.check()
         guard path != "-" else {
+            Signals.release()
             Terminal.show(String(decoding: backup.contents, as: UTF8.self))
             return ExitCode.success
         }
         try protectBackup(at: path, from: backup, invocation)
         try Signals.check()
-        try write(backup, to: path)
+        try write(backup.contents, to: path)
         let count: Int = backup.count
         let summary: JSON = ["exported": .count(count)]
         Terminal.print(
@@ -201,7 +202,7 @@ enum BackupCommands {
         )
     }
 
-    private static func write(_ backup: ValueBackup, to path: String) throws(Failure) {
+    static func write(_ contents: [UInt8], to path: String) throws(Failure) {
         let url: URL = URL(fileURLWithPath: path).resolvingSymlinksInPath()
         let attributes: [FileAttributeKey: Any]? = try? FileManager.default.attributesOfItem(
             atPath: url.path
@@ -215,7 +216,7 @@ enum BackupCommands {
             try PrivateFile.replace(
                 url.lastPathComponent,
                 in: folder,
-                with: backup.contents
+                with: contents
             )
         } catch {
             throw Failure("file", "cannot write \(path.printable): \(systemMessage(error.code))")

@@ -1,6 +1,7 @@
 import Glibc
 import Huddle
 import HuddleConsole
+import HuddleControl
 import MeshNet
 
 /// `huddle up --detach`: starts the node as a process of its own and waits until it is ready.
@@ -35,7 +36,7 @@ enum Detached {
         close(writing)
         let waitsForInviter: Bool = invocation.has("--resume") && invocation.has("--join-file")
         if waitsForInviter { try waitForInviter(of: child, on: reading, log: places.log) }
-        return try wait(for: child, on: reading, log: places.log, asJSON: invocation.wantsJSON)
+        return try wait(for: child, on: reading, in: places, asJSON: invocation.wantsJSON)
     }
 
     /// Returns when the node has an answer, however long that takes; a signal stops the node too.
@@ -63,16 +64,16 @@ enum Detached {
     private static func wait(
         for child: ChildProcess,
         on descriptor: Int32,
-        log: String,
+        in places: Places,
         asJSON: Bool
     ) throws(Failure) -> Int32 {
-        let line = readLine(descriptor, within: .seconds(60))
+        let line = readLine(descriptor, within: .seconds(60), socket: places.controlSocket)
         guard let line, let answer = try? ControlReply(line) else {
             child.signal(SIGTERM)
             throw Failure(
                 "notReady",
                 "the node failed to start",
-                hint: "see the log at \(log)"
+                hint: "see the log at \(places.log)"
             )
         }
         if var failure = answer.header.error {
@@ -83,6 +84,10 @@ enum Detached {
         Terminal.print(
             asJSON ? answer.json : try answer.decode(Greeting.self).text(isForeground: false)
         )
+        let status: Status? = try? ControlClient(path: places.controlSocket).ask(.status).decode()
+        if let transfer = status?.room?.transfer {
+            Terminal.log("\(transfer.text.printable); 'huddle status' shows the progress")
+        }
         return ExitCode.success
     }
 
@@ -90,16 +95,21 @@ enum Detached {
         child.wait(within: .seconds(2))?.status
     }
 
-    /// The line that the child writes; `nil` at its end, after the time, or on a signal.
+    /// The line that the child writes; `nil` at its end, on a signal, or after the time without a transfer.
     private static func readLine(
         _ descriptor: Int32,
-        within timeout: Duration
+        within timeout: Duration,
+        socket: String
     ) -> [UInt8]? {
-        let deadline = ContinuousClock.now + timeout
+        var reporter: TransferReporter = TransferReporter()
+        var deadline = ContinuousClock.now + timeout
         var line: [UInt8] = []
         while ContinuousClock.now < deadline {
             if Signals.take() != nil { return nil }
-            guard waitReadable([descriptor], within: .milliseconds(100))[0] else { continue }
+            guard waitReadable([descriptor], within: .milliseconds(250))[0] else {
+                if reporter.poll(socket) { deadline = .now + timeout }
+                continue
+            }
             guard let bytes = readSome(descriptor), !bytes.isEmpty else { return nil }
             line += bytes
             if let end = line.firstIndex(of: UInt8(ascii: "\n")) { return Array(line[..<end]) }

@@ -48,8 +48,7 @@ enum JoinCommand {
             )
         }
         if !invocation.wantsJSON { Terminal.log("looking for the room…") }
-        let request: Request = .joinRoom(target: target, addresses: addresses)
-        return try show(client.ask(request, within: .seconds(60)), "joined", invocation)
+        return try show(client.join(target, at: addresses), "joined", invocation)
     }
 
     private static func show(

@@ -67,12 +67,7 @@ struct JoinFile {
         at addresses: [SocketAddress]
     ) throws(Failure) -> Greeting {
         if Self.isNeeded(try client.ask(.status).decode()) {
-            let hints: [String] = addresses.map(\.description)
-            let request: Request = .joinRoom(
-                target: try JoinCommand.readFile(path),
-                addresses: hints
-            )
-            try client.ask(request, within: .seconds(60))
+            _ = try client.join(JoinCommand.readFile(path), at: addresses.map(\.description))
         }
         return Greeting(try client.ask(.status).decode())
     }

@@ -23,6 +23,14 @@ struct RoomEntrance {
     func enter() async throws(Failure) -> Greeting {
         var greeting: Greeting = Greeting(node: node)
         guard !invocation.has("--no-room") else { return greeting }
+        let progress: Task<Void, any Error> = Task {
+            var reporter: TransferReporter = TransferReporter()
+            while true {
+                try await Task.sleep(for: .seconds(1))
+                reporter.report(await Status.Transfer(of: node))
+            }
+        }
+        defer { progress.cancel() }
         do {
             try await enter(&greeting)
         } catch {

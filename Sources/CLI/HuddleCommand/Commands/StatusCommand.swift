@@ -52,7 +52,8 @@ enum StatusCommand {
             let name = room.name ?? ""
             let sought =
                 name.isEmpty ? "the inviting node's room" : "room \(Style.bold(name.printable))"
-            lines.append("\(label("room"))none yet: looking for \(sought)")
+            let activity: String = room.transfer?.text.printable ?? "looking for \(sought)"
+            lines.append("\(label("room"))none yet: \(activity)")
             return (lines + faults(status)).joined(separator: "\n")
         }
         let all = room.members ?? []

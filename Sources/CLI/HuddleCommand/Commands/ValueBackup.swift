@@ -45,8 +45,16 @@ struct ValueBackup {
     }
 
     /// The file's contents, with one value on each line.
-    var contents: [UInt8] {
+    var contents: [UInt8] { contents(adding: nil, []) }
+
+    /// Returns the file's contents with a further list, which an import ignores.
+    func contents(adding field: String?, _ elements: [JSON]) -> [UInt8] {
         var bytes: [UInt8] = Array(#"{"version":\#(sessions.isEmpty ? 1 : 2),"#.utf8)
+        if let field {
+            bytes += #""\#(field)":[\#n  "#.utf8
+            bytes += elements.map(\.encoded).joined(separator: ",\n  ".utf8)
+            bytes += "\n],".utf8
+        }
         Self.append(values, to: &bytes)
         for (index, session) in sessions.enumerated() {
             bytes += (index == 0 ? #","sessions":["# : ",").utf8

@@ -8,7 +8,8 @@ enum ValuesCommand {
     /// Options, and the subcommands that take them.
     private static let restrictedOptions: KeyValuePairs<String, [String]> = [
         "--default": ["get"], "--ephemeral": ["set"], "--prefix": ["list", "watch"],
-        "--initial": ["watch"], "--limit": ["list"],
+        "--initial": ["watch"], "--limit": ["list", "conflicts"], "--after": ["conflicts"],
+        "--all": ["conflicts"], "--ack": ["conflicts"],
         "--mergeable": ["set", "delete", "import"],
     ]
 

@@ -73,7 +73,11 @@ struct LockWaiter {
                     hint: "see 'huddle status'"
                 )
             }
-            if status.room?.isPrimary != true {
+            if status.room?.isPrimary != true, status.room?.transfer != nil {
+                notify(
+                    "waiting for the node to catch up with the room; 'huddle status' shows the progress"
+                )
+            } else if status.room?.isPrimary != true {
                 let missing: String =
                     status.room?.waitsFor?.text.map { ", which needs \($0.printable)" } ?? ""
                 notify(

@@ -269,8 +269,9 @@ actor RequestRouter: LoopActor {
             return try await leases.check(number, confirming: confirm == true)
         case .releaseLock(let number): try await leases.release(number)
         case .listLocks: return try await LockList(of: node, names: services.names)
-        case .listConflicts(let session, let local):
-            return try await services.conflicts.list(session, local)
+        case .listConflicts(let session, let local, let after, let limit):
+            return try await services.conflicts.list(session, local, after: after, limit: limit)
+        case .acknowledgeConflicts(let seen): return try await services.conflicts.acknowledge(seen)
         case .acknowledgeConflict(let key, let about, let session, let local):
             let subject: String = about ?? "value"
             return try await services.conflicts.acknowledge(

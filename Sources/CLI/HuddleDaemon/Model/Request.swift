@@ -86,7 +86,8 @@ package enum Request: Encodable, Sendable {
     case checkLock(lock: Int, confirm: Bool? = nil)
     case releaseLock(lock: Int)
     case listLocks
-    case listConflicts(session: String?, local: Bool?)
+    case listConflicts(session: String?, local: Bool?, after: String? = nil, limit: Int? = nil)
+    case acknowledgeConflicts(conflicts: [SeenConflict])
     case acknowledgeConflict(key: String?, about: String?, session: String?, local: Bool?)
     case answerNotice(number: JSON?, isAccepted: Bool?)
     case startActivity(activity: String, title: String?, payload: JSON?)
@@ -147,6 +148,7 @@ package enum Request: Encodable, Sendable {
         case listLocks = "lock.list"
         case listConflicts = "values.conflicts"
         case acknowledgeConflict = "values.acknowledge"
+        case acknowledgeConflicts = "values.acknowledgeMany"
         case listNotices = "notices.list"
         case answerNotice = "notices.answer"
         case startActivity = "activity.start"

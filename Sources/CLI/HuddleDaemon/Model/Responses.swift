@@ -134,9 +134,31 @@ package struct WrittenValue: Codable, Sendable {
 
 /// The response to `values.conflicts`.
 package struct ConflictList: Codable, Sendable {
-    package let conflicts: [ConflictInfo]
+    package var conflicts: [ConflictInfo]
+    /// The number of all that the request selects, on any page.
+    package let count: Int
+    /// The `after` of the next page, if there is one.
+    package var next: String?
     package let unlisted: Int
 }
+
+/// A conflict as a client has seen it.
+package struct SeenConflict: Codable, Sendable {
+    package let session: String
+    package let about: String
+    package let key: String
+    package let lostCount: Int
+
+    package init(session: String, about: String, key: String, lostCount: Int) {
+        self.session = session
+        self.about = about
+        self.key = key
+        self.lostCount = lostCount
+    }
+}
+
+/// The response to `values.acknowledgeMany`.
+package struct SettledCount: Codable, Sendable { package let acknowledged: Int }
 
 /// An unresolved conflict.
 package struct ConflictInfo: Codable, Sendable {

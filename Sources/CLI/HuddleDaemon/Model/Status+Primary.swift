@@ -2,6 +2,12 @@ extension Status.Room {
     /// Says that this side of the room is not the primary one, whom it waits for, and what to do.
     package var primaryWarning: (message: String, fix: String)? {
         guard phase == .joined, isPrimary != true else { return nil }
+        if let transfer {
+            return (
+                "this node is \(transfer.text)",
+                "final writes, reads and locks wait until that is done"
+            )
+        }
         guard epoch != nil else {
             return (
                 "no member in reach has the room's state, so writes and locks are refused",

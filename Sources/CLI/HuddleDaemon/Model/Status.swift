@@ -63,6 +63,23 @@ package struct Status: Codable, Sendable {
         /// Present if no other member was ever in it.
         package var wasAlwaysAlone: Bool?
         package var usage: StateUsage?
+        package var transfer: Transfer?
+    }
+
+    /// A large state that is on its way, without which the node cannot be with the others.
+    package struct Transfer: Codable, Sendable {
+        /// `receiving` or `sending`.
+        package let direction: String
+        package let percent: Int
+        /// The same in words.
+        package let text: String
+
+        package init?(of node: Node) async {
+            guard let progress = await node.transferProgress else { return nil }
+            direction = progress.isReceiving ? "receiving" : "sending"
+            percent = progress.percent
+            text = progress.text
+        }
     }
 
     package struct MissingVoters: Codable, Sendable {
@@ -140,7 +157,7 @@ package struct Status: Codable, Sendable {
     package var warnings: [(message: String, fix: String)] {
         let candidates: [(message: String, fix: String)?] = [
             storeFailure.map(Self.warning(storeFailure:)),
-            isStale == true ? Self.staleWarning : nil,
+            isStale == true && room?.transfer == nil ? Self.staleWarning : nil,
             isTemporaryServer ? Self.temporaryServerWarning : nil,
             isCloned == true ? Self.cloneWarning : nil,
         ]

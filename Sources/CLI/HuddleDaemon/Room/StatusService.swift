@@ -103,7 +103,7 @@ struct StatusService: Sendable {
                 return Status.Room(phase: phase, reason: reason)
             }
             guard phase == .connecting else { return nil }
-            return Status.Room(phase: phase, name: await node.nameOfRoom)
+            return await Status.Room(phase: phase, name: node.nameOfRoom, transfer: .init(of: node))
         }
         let view = await room.view
         let servers: Set<NodeID> = await node.servers
@@ -152,7 +152,7 @@ struct StatusService: Sendable {
             policy: room.policy.word,
             suspended: quorum,
             isUsable: view?.isUsable,
-            conflicts: room.conflicts.count,
+            conflicts: room.conflictCount,
             viewSize: view?.members.count,
             applied: status.applied?.description,
             state: node.stateDigest.map { hexadecimal($0.bytes) },
@@ -162,7 +162,8 @@ struct StatusService: Sendable {
             waitsFor: waitsFor,
             survivorMilliseconds: room.policy.survivorMilliseconds,
             wasAlwaysAlone: node.wasAlwaysAlone ? true : nil,
-            usage: StateUsage(node.usage)
+            usage: StateUsage(node.usage),
+            transfer: .init(of: node)
         )
     }
 

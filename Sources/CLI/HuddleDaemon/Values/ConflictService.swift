@@ -3,39 +3,58 @@ import MeshWire
 
 /// Lists and settles what a merge could not join.
 struct ConflictService: Sendable {
+    /// The most conflicts of one response; it has fewer if they are large.
+    static let pageLimit: Int = 1000
+
     let node: Node
     let names: NameService
     let sessions: SessionService
 
-    func list(_ session: String?, _ isLocal: Bool?) async throws -> ConflictList {
-        let room = try await node.requireRoom()
+    func list(
+        _ name: String?,
+        _ isLocal: Bool?,
+        after cursor: String?,
+        limit: Int?
+    ) async throws -> ConflictList {
+        let last: Conflict.ID? = try cursor.map(Conflict.ID.init(cursor:))
+        let (all, session): (ConflictSnapshot, SessionID?) = try await snapshot(name, isLocal)
+        let page: [Conflict] = all.page(
+            after: last,
+            in: session,
+            limit: min(limit ?? Self.pageLimit, Self.pageLimit),
+            byteLimit: 1 << 20
+        )
+        let directory: MemberDirectory = await names.directory()
         var list: [ConflictInfo] = []
-        for conflict in try await conflicts(room, session, isLocal) {
-            list.append(await describe(conflict))
-        }
-        return ConflictList(conflicts: list, unlisted: await room.unlistedConflicts)
+        for conflict in page { list.append(await describe(conflict, directory)) }
+        let end: Conflict.ID? = page.last?.id
+        let hasMore: Bool = end != nil && !all.page(after: end, in: session, limit: 1).isEmpty
+        return ConflictList(
+            conflicts: list,
+            count: all.count(in: session),
+            next: hasMore ? end?.cursor : nil,
+            unlisted: all.unlisted
+        )
     }
 
     func acknowledge(
         _ key: String,
         about: String,
-        _ session: String?,
+        _ name: String?,
         _ isLocal: Bool?
     ) async throws -> SettledConflict {
         let room = try await node.requireRoom()
-        guard let subject = Conflict.Subject.allCases.first(where: { $0.word == about }) else {
-            throw ControlFailure("request", "unknown conflict subject '\(about)'", exit: 2)
-        }
-        let meant = try await conflicts(room, session, isLocal).filter {
-            // Bytes, as the room compares them: equal text may be two keys.
-            $0.subject == subject && $0.key.utf8.elementsEqual(key.utf8)
+        let subject: Conflict.Subject = try Conflict.Subject(word: about)
+        let (all, session): (ConflictSnapshot, SessionID?) = try await snapshot(name, isLocal)
+        let meant: [Conflict] = (session.map { [$0] } ?? all.sessions).compactMap {
+            all[Conflict.ID(session: $0, subject: subject, key: key)]
         }
         guard let conflict = meant.first else {
             throw ControlFailure(
                 "noConflict",
-                subject == .value
-                    ? "no unresolved conflict for '\(key)'"
-                    : "no unresolved conflict with the subject '\(about)'",
+                key.isEmpty && subject != .value
+                    ? "no unresolved conflict with the subject '\(about)'"
+                    : "no unresolved conflict for '\(key)'",
                 hint: "run 'huddle values conflicts' to list the conflicts"
             )
         }
@@ -50,25 +69,36 @@ struct ConflictService: Sendable {
         return SettledConflict(conflict.session, conflict.subject, key: conflict.key)
     }
 
-    /// The room's conflicts, or those of the session that the request names, which may be gone.
-    private func conflicts(
-        _ room: Room,
+    func acknowledge(_ seen: [SeenConflict]) async throws -> SettledCount {
+        let receipts: [(id: Conflict.ID, lostCount: Int)] = try seen.map {
+            (try Conflict.ID(session: $0.session, about: $0.about, key: $0.key), $0.lostCount)
+        }
+        return SettledCount(acknowledged: try await node.requireRoom().acknowledge(receipts))
+    }
+
+    /// Returns the room's conflicts, and the session that the request names, which may be gone.
+    private func snapshot(
         _ name: String?,
         _ isLocal: Bool?
-    ) async throws -> [Conflict] {
+    ) async throws -> (ConflictSnapshot, SessionID?) {
+        let room: Room = try await node.requireRoom()
         if isLocal != true { try await node.catchUp() }
-        let all = await room.conflicts
-        guard let name else { return all }
-        let named = all.filter { hexadecimal($0.session.bytes) == name }
-        guard named.isEmpty else { return named }
-        let session = name == "room" ? room.shared : try await sessions.find(name)
-        return all.filter { $0.session == session.id }
+        let all: ConflictSnapshot = await room.conflictSnapshot
+        guard let name else { return (all, nil) }
+        if let named = all.sessions.first(where: { hexadecimal($0.bytes) == name }) {
+            return (all, named)
+        }
+        return (all, name == "room" ? room.shared.id : try await sessions.find(name).id)
     }
 
     // MARK: Words
 
     func describe(_ conflict: Conflict) async -> ConflictInfo {
-        let directory: MemberDirectory = await names.directory()
+        await describe(conflict, names.directory())
+    }
+
+    private func describe(_ conflict: Conflict, _ directory: MemberDirectory) async -> ConflictInfo
+    {
         var authors: [ParticipantID: String] = [:]
         for author in conflict.authors {
             authors[author] = await names.key(of: author).map(directory.name)
@@ -128,7 +158,42 @@ extension Conflict.Subject {
         case .activity: "activity"
         case .ending: "ending"
         case .session: "session"
+        case .machine: "machine"
         }
+    }
+
+    fileprivate init(word: String) throws(ControlFailure) {
+        guard let subject = Self.allCases.first(where: { $0.word == word }) else {
+            throw ControlFailure("request", "unknown conflict subject '\(word)'", exit: 2)
+        }
+        self = subject
+    }
+}
+
+extension Conflict.ID {
+    /// What a request passes as `after`.
+    fileprivate var cursor: String {
+        "\(hexadecimal(session.bytes))/\(subject.word)/\(hexadecimal(Array(key.utf8)))"
+    }
+
+    fileprivate init(cursor: String) throws(ControlFailure) {
+        let parts: [String] = cursor.split(separator: "/", omittingEmptySubsequences: false).map(
+            String.init
+        )
+        guard parts.count == 3,
+            let key = bytes(hexadecimal: parts[2]).flatMap({ String(validating: $0, as: UTF8.self) }
+            )
+        else { throw .request("'after' must be the 'next' of an earlier page") }
+        try self.init(session: parts[0], about: parts[1], key: key)
+    }
+
+    fileprivate init(session: String, about: String, key: String) throws(ControlFailure) {
+        guard let id = bytes(hexadecimal: session).flatMap({ SessionID($0) }),
+            key.utf8.count <= Limits.keyBytes
+        else {
+            throw .request("no conflict can have the session '\(session)' and that key")
+        }
+        self.init(session: id, subject: try Conflict.Subject(word: about), key: key)
     }
 }
 

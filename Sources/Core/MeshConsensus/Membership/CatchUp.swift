@@ -3,8 +3,13 @@ import MeshWire
 /// Fetches another process's log.
 ///
 /// A learner writes into its own log. A process on its way into a promised view stages the entries,
-/// and keeps its branch whole until it can switch in one step.
+/// and keeps its branch whole until it can switch in one step. A preview does the same before there is a view.
 struct CatchUp: Sendable {
+    enum Goal: Sendable {
+        case learn, preview
+        case install(Message.Install)
+    }
+
     /// What the rest of the process has to do.
     enum Action {
         case cancel
@@ -27,8 +32,10 @@ struct CatchUp: Sendable {
     private enum Phase { case asking, entries, chunks, pages }
 
     let source: ProcessID
-    /// The promised view; `nil` for a learner.
-    let target: Message.Install?
+    /// The bytes of the chunks, pages and entries that it has taken.
+    private(set) var receivedBytes: Int = 0
+    private(set) var resendAt: Instant
+    private var goal: Goal
     private var phase: Phase = .asking
     private var download: SnapshotDownload?
     private var pages: PageDownload = PageDownload()
@@ -36,16 +43,45 @@ struct CatchUp: Sendable {
     private var isStateLarge: Bool = false
     private var staged: Log?
     private var stagedBase: Replica?
-    private var resendAt: Instant
     private var progressAt: Instant
     /// When data last arrived from the source, which may be part of an entry that is still incomplete.
     private var dataAt: Instant = .zero
 
-    init(from source: ProcessID, target: Message.Install?, _ context: inout Context) {
-        (self.source, self.target, resendAt, progressAt) = (
-            source, target, context.now, context.now
-        )
+    init(from source: ProcessID, goal: Goal, _ context: inout Context) {
+        self.source = source
+        self.goal = goal
+        resendAt = context.now
+        progressAt = context.now
         ask(&context)
+    }
+
+    /// The promised view.
+    var target: Message.Install? { if case .install(let view) = goal { view } else { nil } }
+    var isLearner: Bool { if case .learn = goal { true } else { false } }
+    private var isPreview: Bool { if case .preview = goal { true } else { false } }
+    var isDownloading: Bool { phase == .chunks || phase == .pages }
+
+    /// How much of the state is here; `nil` before the source has answered.
+    var percent: UInt8? {
+        switch phase {
+        case .asking: nil
+        // The chunks name the pages, and are a small part of the whole if there are any.
+        case .chunks: 0
+        case .pages: pages.percent
+        case .entries: 100
+        }
+    }
+
+    /// Turns a preview into the way into a promised view.
+    mutating func aim(at install: Message.Install, _ context: inout Context) -> [Action] {
+        goal = .install(install)
+        progressAt = context.now
+        if staged?.base.index ?? .max <= install.previous.index {
+            staged?.truncate(after: install.previous.index)
+            return fetch(&context)
+        }
+        if !isDownloading { ask(&context) }
+        return []
     }
 
     func deadline(_ context: Context) -> Instant { min(resendAt, expiry(context)) }
@@ -58,15 +94,9 @@ struct CatchUp: Sendable {
         return activeAt + context.timeout(timeout, for: source)
     }
 
-    func lacks(_ chunk: Message.Chunk) -> Bool {
-        phase == .chunks && download?.lacks(chunk) == true
-    }
-
-    var fetchedPageBytes: Int { pages.fetchedBytes }
-
     /// Returns whether a learner waits for its disk, without which it could not answer a PREPARE in time.
     func isStoring(_ context: Context) -> Bool {
-        target == nil && isStateLarge && context.log.isStoringSnapshot
+        isLearner && isStateLarge && context.log.isStoringSnapshot
     }
 
     mutating func resume(now: Instant) { progressAt = now }
@@ -106,26 +136,28 @@ struct CatchUp: Sendable {
             return receive(batch, &context)
         case .chunk, .page:
             guard let replica = receivePart(inbound.message, &context) else { return [] }
-            guard let target else { return learn(replica, keeping: protected, &context) }
-            let epoch: Epoch = target.entry.position.epoch
-            if replica.applied.epoch == epoch, replica.view?.epoch == epoch {
+            guard !isLearner else { return learn(replica, keeping: protected, &context) }
+            if let target, replica.applied.epoch == target.entry.position.epoch,
+                replica.view?.epoch == replica.applied.epoch
+            {
                 return [.switchState(to: replica, target, leader: source)]
             }
             return stage(Log(after: replica), base: replica, &context)
-        case .offer(.refusal(let refusal)) where target == nil: return [.refused(refusal)]
-        case .offer(.redirect(let leader)) where target == nil && leader.tag != context.me.tag:
+        case .offer(.refusal(let refusal)) where isLearner: return [.refused(refusal)]
+        case .offer(.redirect(let leader)) where isLearner && leader.tag != context.me.tag:
             return [.redirect(to: leader)]
         case .offer(.manifest(let manifest)): return receive(manifest, &context)
         case .offer(.delta(let genesis, let index)):
-            if target == nil { progressAt = context.now }
+            if isLearner { progressAt = context.now }
             guard genesis == context.log.genesis, phase == .asking else { return [] }
             progressAt = context.now
             let applied: UInt64 = context.log.replica.applied.index
-            if target == nil, index < max(applied, protected.index) { return [.diverge] }
-            if index >= applied, let start = context.log.chain.empty(at: index) {
+            if isLearner, index < max(applied, protected.index) { return [.diverge] }
+            // A previewing process goes on applying entries, so only a checkpoint stays where it is.
+            if !isPreview, index >= applied, let start = context.log.chain.empty(at: index) {
                 return stage(start, base: nil, &context)
             }
-            guard target != nil,
+            guard !isLearner,
                 let checkpoint = context.log.checkpoints.last(where: { $0.applied.index == index })
             else { return [] }
             return stage(Log(after: checkpoint), base: checkpoint, &context)
@@ -150,12 +182,16 @@ struct CatchUp: Sendable {
         guard var log = staged.take() else { return [] }
         let before: UInt64 = log.head
         log.extend(with: batch, through: target?.previous.index ?? .max, digest: context.log.digest)
-        staged = target == nil ? log.empty(at: log.head) : log
+        staged = isLearner ? log.empty(at: log.head) : log
         var actions: [Action] = []
-        if target == nil, !learn(log.entries, actions: &actions, &context) {
+        receivedBytes += log.entries(after: before).byteCount
+        if isLearner, !learn(log.entries, actions: &actions, &context) {
             return actions
         }
         guard log.head > before else { return actions }
+        guard !isPreview || log.byteCount <= context.configuration.laggardBytes else {
+            return [.cancel]
+        }
         progressAt = context.now
         return actions + fetch(&context)
     }
@@ -202,7 +238,7 @@ struct CatchUp: Sendable {
 
     private mutating func join(heads: [Message.Head], _ context: inout Context) {
         let join: Message.Join = Message.Join(ability: context.ability, heads: heads)
-        request(.join(join), again: .fetchResend, &context)
+        request(isPreview ? .preview(join) : .join(join), again: .fetchResend, &context)
     }
 
     private mutating func stage(_ log: Log, base: Replica?, _ context: inout Context) -> [Action] {
@@ -245,8 +281,12 @@ struct CatchUp: Sendable {
 
     /// Takes a chunk or a page, and returns the snapshot once it is complete.
     private mutating func receivePart(_ message: Message, _ context: inout Context) -> Replica? {
-        if case .page(let bytes) = message, phase != .pages || !pages.receive(bytes, context) {
-            return nil
+        switch message {
+        case .page(let bytes) where phase == .pages && pages.receive(bytes, &context) != nil:
+            receivedBytes += bytes.count
+        case .chunk(let chunk) where phase == .chunks && download?.lacks(chunk) == true:
+            receivedBytes += chunk.bytes.count
+        default: return nil
         }
         // The reliable lane loses nothing, so the rest is on its way while any part arrives.
         progressAt = context.now
@@ -258,7 +298,7 @@ struct CatchUp: Sendable {
                 return nil
             }
         }
-        if !pages.isWaiting, let replica = download?.restore(for: context.log, pages: &pages) {
+        if !pages.isWaiting, let replica = download?.restore(pages: &pages, context) {
             context.statistics.snapshotsTaken += 1
             isStateLarge = pages.hasPages
             pages = PageDownload()
@@ -296,13 +336,18 @@ struct CatchUp: Sendable {
         {
             return []
         }
-        if phase == .chunks || phase == .pages, download?.manifest.position == manifest.position,
+        // This answers a request that was repeated before the last download ended.
+        if isPreview, manifest.position.index <= staged?.head ?? 0 { return [] }
+        if isDownloading, download?.manifest.position == manifest.position,
             download?.manifest.digest == manifest.digest
         {
             return []
         }
-        (phase, download, progressAt) = (.chunks, fresh, context.now)
-        pages.restart()
+        phase = .chunks
+        download = fresh
+        progressAt = context.now
+        if isPreview { staged = nil }
+        pages = PageDownload()
         requestChunks(&context)
         return []
     }
@@ -329,6 +374,7 @@ struct CatchUp: Sendable {
             guard kept == .zero || history.covers(kept) else { return [.diverge] }
         }
         context.log.restore(replica, isLearner: true)
+        context.fetchedPages = PageCache()
         context.emit(.stateReplaced(replica.applied))
         return [.restored, .learned(context.log.epoch)]
             + stage(Log(after: replica), base: nil, &context)

@@ -6,7 +6,7 @@ struct Joiner: Sendable {
 
     /// `nil` unless the process has restarted and is in no view yet.
     private(set) var recovery: Recovery?
-    /// When a new part of a snapshot last arrived, or was being stored.
+    /// When a new part of a snapshot or of the log last arrived, or was being stored.
     private(set) var lastChunk: Instant = .zero
     /// The processes to ask, the next one first.
     private var contacts: [ProcessID] = []
@@ -21,6 +21,17 @@ struct Joiner: Sendable {
     var target: Epoch? { catchUp?.target?.entry.position.epoch }
     var summary: String {
         "via \(contacts.map { $0.tag >> 56 }), catching up from \(catchUp.map { $0.source.tag >> 56 } ?? 0)"
+    }
+
+    var source: ProcessID? { catchUp?.source }
+
+    /// `nil` unless a large part of the state is missing.
+    var progress: CatchUpProgress? {
+        guard let catchUp, catchUp.receivedBytes > Limits.commandBytes || catchUp.isDownloading
+        else {
+            return nil
+        }
+        return catchUp.percent.map { CatchUpProgress(.receiving, percent: $0) }
     }
 
     func knows(_ process: ProcessID) -> Bool { contacts.contains(process) }
@@ -70,11 +81,16 @@ struct Joiner: Sendable {
         if knows(process) { nextAttempt = now }
     }
 
+    /// Fetches the log of a promised view, and continues `preview` if there is one.
     mutating func catchUp(
         to install: Message.Install,
         from leader: ProcessID,
+        after preview: CatchUp?,
         _ context: inout Context
-    ) { catchUp = CatchUp(from: leader, target: install, &context) }
+    ) -> [CatchUp.Action] {
+        catchUp = preview ?? CatchUp(from: leader, goal: .install(install), &context)
+        return preview == nil ? [] : catchUp?.aim(at: install, &context) ?? []
+    }
 
     mutating func stopCatchUp() { catchUp = nil }
 
@@ -102,7 +118,7 @@ struct Joiner: Sendable {
         guard let index = contacts.firstIndex(where: context.peers.isReachable) else { return }
         let contact: ProcessID = contacts.remove(at: index)
         contacts.append(contact)
-        catchUp = CatchUp(from: contact, target: nil, &context)
+        catchUp = CatchUp(from: contact, goal: .learn, &context)
     }
 
     /// Returns the members that a recovering process campaigns with, if it is time for that.
@@ -114,6 +130,12 @@ struct Joiner: Sendable {
     }
 
     mutating func tick(_ context: inout Context) -> [CatchUp.Action] {
+        // In an outage of this process's own link, no other source would do better.
+        if catchUp?.isLearner == true, catchUp?.isDownloading == true,
+            context.peers.all.allSatisfy({ context.now - $0.lastHeard > Timeout.period })
+        {
+            catchUp?.resume(now: context.now)
+        }
         guard let expiry = catchUp?.expiry(context) else { return [] }
         if catchUp?.isStoring(context) == true { lastChunk = context.now }
         if context.now > expiry { (catchUp, nextAttempt) = (nil, context.now) }
@@ -125,14 +147,10 @@ struct Joiner: Sendable {
     /// Takes an OFFER, ENTRIES, CHUNK or PAGE.
     mutating func receive(_ inbound: Inbound, _ context: inout Context) -> [CatchUp.Action] {
         guard catchUp?.source == inbound.sender else { return [] }
-        if case .chunk(let chunk) = inbound.message {
-            guard catchUp?.lacks(chunk) == true else { return [] }
-            lastChunk = context.now
-        }
         let protected: Position = recovery?.protected ?? .zero
-        let fetched: Int? = catchUp?.fetchedPageBytes
+        let fetched: Int? = catchUp?.receivedBytes
         let actions: [CatchUp.Action]? = catchUp?.receive(inbound, protected: protected, &context)
-        if catchUp?.fetchedPageBytes != fetched { lastChunk = context.now }
+        if catchUp?.receivedBytes != fetched { lastChunk = context.now }
         return handle(actions, &context)
     }
 
@@ -154,7 +172,7 @@ struct Joiner: Sendable {
                     nil, [leader] + contacts.filter { $0 != leader }.prefix(Self.contactLimit)
                 )
                 if context.peers.isReachable(leader) {
-                    catchUp = CatchUp(from: leader, target: nil, &context)
+                    catchUp = CatchUp(from: leader, goal: .learn, &context)
                 } else {
                     context.emit(.contactWanted(leader))
                     nextAttempt = context.now + Timeout.redirectRetry

@@ -87,6 +87,7 @@ struct MembershipManager: Sendable {
         let isReady: Bool = join.heads.contains {
             context.log.chain.holds($0.index, $0.hash)
                 && context.log.head - $0.index <= Self.readyLag
+                && context.log.isNearHead($0.index)
         }
         (learner.seenAt, learner.isReady) = (context.now, learner.isReady || isReady)
         learners[process.tag] = learner

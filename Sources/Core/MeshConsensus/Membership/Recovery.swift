@@ -31,7 +31,11 @@ struct Recovery: Sendable {
     /// Returns whether the process would still rather wait than start a branch of its own.
     func prefersQuorum(lastChunk: Instant, _ context: Context) -> Bool {
         let end: Instant = deadline + context.peers.largestSlack * 8
-        return !hasDiverged && context.now < max(end, lastChunk + Timeout.recoveryDownload)
+        let extended: Instant = min(
+            lastChunk + Timeout.recoveryDownload,
+            deadline + Timeout.longestRecoveryDownload
+        )
+        return !hasDiverged && context.now < max(end, extended)
     }
 
     mutating func diverge() { hasDiverged = true }

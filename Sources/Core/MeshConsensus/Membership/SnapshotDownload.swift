@@ -45,14 +45,14 @@ struct SnapshotDownload: Sendable {
     }
 
     /// Returns the state, or `nil` if the chunks are not what the manifest describes or pages are missing.
-    func restore(for log: ReplicatedLog, pages: inout PageDownload) -> Replica? {
+    func restore(pages: inout PageDownload, _ context: Context) -> Replica? {
         let bytes: [UInt8] = chunks.reduce(into: []) { $0 += $1 ?? [] }
-        guard log.digest(bytes) == manifest.digest,
+        guard context.log.digest(bytes) == manifest.digest,
             let replica = try? Replica(
                 restoring: bytes,
-                machine: log.pristine,
+                machine: context.log.pristine,
                 genesis: manifest.genesis,
-                pages: { pages.lookUp($0, in: log) }
+                pages: { pages.lookUp($0, context) }
             ), replica.applied == manifest.position, replica.appliedHash == manifest.hash
         else { return nil }
         return replica

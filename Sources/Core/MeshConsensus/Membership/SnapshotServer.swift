@@ -28,6 +28,37 @@ struct SnapshotServer: Sendable {
         Self.sendEntries(after: head, through: context.log.head, to: process, &context)
     }
 
+    /// Answers a process that previews the log, and returns whether it lacks little.
+    mutating func preview(
+        _ join: Message.Join,
+        to process: ProcessID,
+        _ context: inout Context
+    ) -> Bool {
+        let held: [Message.Head] = join.heads.filter { context.log.chain.holds($0.index, $0.hash) }
+        guard let index = held.map(\.index).max() else {
+            offerSnapshot(to: process, &context)
+            return false
+        }
+        // Staged pages are mostly the process's own, which it finds by their digests in a snapshot.
+        let lacking: ArraySlice<Entry> = context.log.chain.entries(after: index)
+        let staged: [Entry] = lacking.filter { $0.body == .page }
+        let slack: Int = 4 * context.log.retention.bulkBytes
+        if staged.byteCount > slack
+            || lacking.byteCount > slack
+                && lacking.byteCount > context.log.replica.machine.transferBytes
+        {
+            let first: UInt64 = max(index + 1, staged.last?.position.index ?? 0)
+            if first <= context.log.replica.applied.index {
+                offerSnapshot(to: process, from: first, &context)
+                return false
+            }
+        }
+        usedAt = context.now
+        context.log.servedIndex = min(context.log.servedIndex ?? index, index)
+        teach(join, to: process, &context)
+        return join.heads.count == 1 && context.log.isNearHead(index)
+    }
+
     /// Sends promisers the entries that they lack before a new view, which saves a round trip.
     func push(before view: View, promises: TagMap<Message.Promise>, _ context: inout Context) {
         let last: UInt64 = view.start.index - 1
@@ -89,14 +120,21 @@ struct SnapshotServer: Sendable {
 
     /// Releases the pages and the entries that nobody has asked for lately.
     mutating func tick(_ context: inout Context) {
-        guard !pages.isEmpty, context.now - usedAt >= Timeout.snapshotLifetime else { return }
+        guard !pages.isEmpty || context.log.servedIndex != nil,
+            context.now - usedAt >= Timeout.snapshotLifetime
+        else { return }
         self = SnapshotServer()
         context.log.servedIndex = nil
     }
 
-    /// Offers the last snapshot while it is in use and part of this log, or else a new one.
-    private mutating func offerSnapshot(to process: ProcessID, _ context: inout Context) {
-        if let manifest = snapshot?.manifest, context.now - usedAt < Timeout.snapshotLifetime,
+    /// Offers the last snapshot while it is in use, is part of this log and contains `first`, or else a new one.
+    private mutating func offerSnapshot(
+        to process: ProcessID,
+        from first: UInt64 = 0,
+        _ context: inout Context
+    ) {
+        if let manifest = snapshot?.manifest, manifest.position.index >= first,
+            context.now - usedAt < Timeout.snapshotLifetime,
             context.log.chain.holds(manifest.position.index, manifest.hash)
         {
             return context.send(.offer(.manifest(manifest)), to: process)

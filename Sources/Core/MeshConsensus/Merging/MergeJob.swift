@@ -17,6 +17,9 @@ struct MergeJob: Sendable {
         self.planner = planner
     }
 
+    /// Does one step of a plan that is only tried, and returns the pages that the log lacks for it.
+    mutating func rehearse() -> [any Page]? { planner.step()?.pages }
+
     /// Does one step, and returns the record once `pages` has an entry for each page of the plan.
     ///
     /// `pages` continues the winner's log in its last view. Members stage what precedes a new view
@@ -33,6 +36,7 @@ struct MergeJob: Sendable {
             record.commands[place].outcome = outcome
         }
         record.patch = plan.patch
+        record.omitOldCommands()
         return record
     }
 }

@@ -10,7 +10,9 @@ struct MergeNegotiator: Sendable {
     }
 
     private var negotiation: Negotiation?
-    private var download: BranchDownload = BranchDownload()
+    /// The branch that is merged next.
+    private var preparation: MergePreparation?
+    private var drafts: DraftTracker = DraftTracker()
     private var backOffUntil: Instant
     private var failures: Int = 0
     private var failedPeer: UInt64?
@@ -20,46 +22,103 @@ struct MergeNegotiator: Sendable {
     // Inlining this crashes the optimizer of Swift 6.3.
     @inline(never) var peer: ProcessID? { negotiation?.peer }
     var verdict: Negotiation.Verdict? { negotiation?.verdict }
-    var isBusy: Bool { peer != nil || download.isRunning }
-    /// The branch that this side hands over, having lost.
-    var handedBranch: Message.Branch? { negotiation?.branch }
+    /// Whether this side has lost and hands over its final branch, so that its log must not grow.
+    var isFrozen: Bool { verdict == .lost && negotiation?.sendsDraft == false }
+    var hasWork: Bool { isBusy || drafts.incoming != nil || drafts.servedBranch != nil }
+    /// The branches of this side whose pages a winner may ask for.
+    var handedBranches: [Message.Branch] {
+        [negotiation?.branch, drafts.servedBranch].compactMap(\.self)
+    }
+    private var isBusy: Bool { peer != nil || preparation != nil }
 
     func deadline(_ context: Context) -> Instant {
-        guard let deadline = negotiation?.deadline(context) else { return download.deadline }
-        return context.isLeading ? min(deadline, download.deadline) : context.now
+        let own: Instant = min(
+            drafts.deadline(context),
+            preparation?.deadline(context) ?? .distantFuture
+        )
+        guard let deadline = negotiation?.deadline(context) else { return own }
+        return context.isLeading ? min(deadline, own) : context.now
     }
 
-    func isFetching(from process: ProcessID) -> Bool { download.source == process }
+    /// When the next step of a rehearsal is due, which is sooner than other timers run.
+    func rehearsalDeadline(_ context: Context) -> Instant {
+        preparation?.canAdvance(context) == true || drafts.incoming?.canAdvance(context) == true
+            ? context.now : .distantFuture
+    }
+
+    func isFetching(from process: ProcessID) -> Bool {
+        [preparation, drafts.incoming].contains { $0?.source == process && $0?.isFetching == true }
+    }
+
+    /// Returns whether a process may preview this leader's log now.
+    func awaits(_ process: ProcessID) -> Bool {
+        preparation?.awaits(process) == true || drafts.incoming?.awaits(process) == true
+    }
 
     func mayStart(_ status: Status, now: Instant) -> Bool {
         status.isSteady && now >= backOffUntil && !isBusy
     }
 
-    mutating func start(with process: ProcessID, _ status: Status, _ context: inout Context) {
-        guard let view = context.view else { return }
-        download.cancel()
-        negotiation = Negotiation(with: process, view: view, &context)
-        tick(status, &context)
+    /// Starts a negotiation with the sender of a beacon, unless a draft is on its way.
+    mutating func meet(_ process: ProcessID, _ status: Status, _ context: inout Context) {
+        guard mayStart(status, now: context.now), !drafts.isTransferring(with: process, context)
+        else { return }
+        start(with: process, status, &context)
     }
 
+    private mutating func start(with process: ProcessID, _ status: Status, _ context: inout Context)
+    {
+        guard let view = context.view else { return }
+        preparation = nil
+        let isPrepared: Bool = drafts.prepared(context) == process
+        negotiation = Negotiation(with: process, view: view, isPrepared: isPrepared, &context)
+        tickNegotiation(status, &context)
+    }
+
+    /// Ends the negotiation; drafts go on.
     mutating func cancel() {
         negotiation = nil
-        download.cancel()
+        preparation = nil
     }
 
     /// Ends the negotiation, and waits longer after each failure.
     mutating func fail(_ context: inout Context) {
-        download.cancel()
+        preparation = nil
         guard let peer = negotiation.take()?.peer else { return }
-        (failedPeer, failures) = (peer.tag, min(failures + 1, 4))
+        failedPeer = peer.tag
+        failures = min(failures + 1, 4)
         let pause: Duration = Timeout.mergeBackOff * (1 << failures)
         backOffUntil = context.now + pause + context.random.duration(in: .zero...pause)
     }
 
+    /// Releases what was fetched for the branch that a new view takes in.
+    mutating func didMerge(into view: View, _ context: inout Context) {
+        for member in view.members { drafts.cancel(from: member.process) }
+        if drafts.incoming == nil { context.fetchedPages = PageCache() }
+    }
+
     mutating func didCommitView() { failures = min(failures, 2) }
 
-    mutating func tick(_ status: Status, _ context: inout Context) {
-        download.tick(&context)
+    /// Runs the timers, and returns the view that merges a branch once that is prepared.
+    mutating func tick(_ status: Status, _ context: inout Context) -> Proposal? {
+        let mayAppend: Bool = status.isSteady && !isFrozen
+        drafts.tick(mayAppend: mayAppend, &context)
+        if let source = drafts.prepared(context) { meet(source, status, &context) }
+        if let (source, progressAt) = preparation.map({ ($0.source, $0.progressAt) }) {
+            negotiation?.didTransferPages(
+                fetchedBytes: preparation?.fetchedBytes ?? 0,
+                now: progressAt
+            )
+            if context.now - progressAt >= context.timeout(.learning, for: source) {
+                preparation = nil
+            }
+        }
+        preparation?.tick(mayAppend: mayAppend, &context)
+        tickNegotiation(status, &context)
+        return status.isElecting ? nil : proposal(&context)
+    }
+
+    private mutating func tickNegotiation(_ status: Status, _ context: inout Context) {
         guard let expiry = negotiation?.expiry(context) else { return }
         guard context.isLeading, context.log.isActive || status.isElecting || verdict == .lost
         else { return fail(&context) }
@@ -67,7 +126,11 @@ struct MergeNegotiator: Sendable {
         guard context.now <= expiry, negotiation?.isOutdated(context) == false else {
             return fail(&context)
         }
+        let hadBranch: Bool = negotiation?.branch != nil
         negotiation?.tick(&context)
+        if !hadBranch, negotiation?.sendsDraft == true, let peer, let draft = negotiation?.branch {
+            drafts.serve(draft, to: peer, now: context.now)
+        }
     }
 
     /// Takes a message of a negotiation; the loser's branch yields the view that unites both.
@@ -76,22 +139,36 @@ struct MergeNegotiator: Sendable {
         _ status: Status,
         _ context: inout Context
     ) -> Proposal? {
+        let process: ProcessID = inbound.sender
         switch inbound.message {
-        case .mergeOffer(let offer): receive(offer, from: inbound.sender, status, &context)
-        case _ where status.isElecting: break
+        case .mergeOffer(let offer): receive(offer, from: process, status, &context)
         case .page(let bytes):
-            guard let step = download.receivePage(bytes, from: inbound.sender, &context) else {
-                break
+            if preparation?.source != process || preparation?.receivePage(bytes, &context) != true {
+                if drafts.incoming?.source == process { drafts.receivePage(bytes, &context) }
             }
-            negotiation?.didTransferPages(fetchedBytes: download.fetchedBytes, now: context.now)
-            return proposal(after: step, &context)
-        case _ where peer != inbound.sender: break
+            return status.isElecting ? nil : proposal(&context)
+        // A snapshot is offered in place of pages that are gone.
+        case .offer: drafts.cancel(from: process)
+        case .preparation:
+            drafts.recordNotice(of: process, now: context.now)
+            didServePages(to: process, now: context.now)
+            if peer == process, verdict == .lost, !isFrozen { cancel() }
+        case _ where status.isElecting || peer != process: break
+        case .draft(let branch) where negotiation?.expects(branch) == true && preparation == nil:
+            if drafts.hasSpace(now: context.now) {
+                drafts.start(prepare(branch, from: process, rehearses: true, &context))
+            } else {
+                context.send(.mergeEnd(nonce: branch.nonce), to: process)
+            }
+            cancel()
         case .branch(let branch):
-            guard negotiation?.expects(branch) == true, context.isUsable, !download.isRunning else {
+            guard negotiation?.expects(branch) == true, context.isUsable, preparation == nil else {
                 break
             }
             negotiation?.didReceiveBranch()
-            return proposal(after: download.start(branch, from: inbound.sender, &context), &context)
+            let rehearses: Bool = negotiation?.isPrepared == true
+            preparation = prepare(branch, from: process, rehearses: rehearses, &context)
+            return proposal(&context)
         case .mergeEnd(let nonce) where negotiation?.nonce == nonce:
             let pauses: ClosedRange<Duration> =
                 Timeout.shortestBusyBackOff...context.timeout(.longestBusyBackOff)
@@ -100,6 +177,21 @@ struct MergeNegotiator: Sendable {
         default: break
         }
         return nil
+    }
+
+    private func prepare(
+        _ branch: Message.Branch,
+        from process: ProcessID,
+        rehearses: Bool,
+        _ context: inout Context
+    ) -> MergePreparation {
+        MergePreparation(
+            branch,
+            from: process,
+            hasRivalPrimary: negotiation?.hasRivalPrimary(context) ?? true,
+            rehearses: rehearses,
+            &context
+        )
     }
 
     private mutating func receive(
@@ -112,16 +204,18 @@ struct MergeNegotiator: Sendable {
             offer.summary.epoch.proposer == process.tag, view.member(tag: process.tag) == nil
         else { return }
         if peer != process {
+            let isFetchingDraft: Bool =
+                drafts.incoming?.source == process && drafts.prepared(context) == nil
             // One unresponsive branch must not hold up the others.
             guard status.isSteady, process.tag != failedPeer || context.now >= backOffUntil,
-                negotiation?.yields(to: process) ?? !download.isRunning
+                negotiation?.yields(to: process) ?? (preparation == nil), !isFetchingDraft
             else { return context.send(.mergeEnd(nonce: offer.nonce), to: process) }
             start(with: process, status, &context)
         }
         guard !status.isElecting else { return }
         if negotiation?.isRestarted(by: offer) == true { start(with: process, status, &context) }
-        negotiation?.receive(offer, now: context.now)
-        tick(status, &context)
+        negotiation?.receive(offer, context)
+        tickNegotiation(status, &context)
     }
 
     /// Takes a member's former branch, and returns the view that merges it unless the log contains that.
@@ -133,7 +227,8 @@ struct MergeNegotiator: Sendable {
     ) -> Proposal? {
         guard mayStart(status, now: context.now), !context.log.hasMerged(branch)
         else { return nil }
-        return proposal(after: download.start(branch, from: process, &context), &context)
+        preparation = MergePreparation(branch, from: process, &context)
+        return proposal(&context)
     }
 
     mutating func didServePages(to process: ProcessID, now: Instant) {
@@ -142,26 +237,24 @@ struct MergeNegotiator: Sendable {
         }
     }
 
-    private mutating func proposal(
-        after step: BranchDownload.Step,
-        _ context: inout Context
-    ) -> Proposal? {
-        if case .malformed = step {
+    /// Notes a request of a process that may be previewing the log; see ``MergePreparation``.
+    mutating func recordPreview(of process: ProcessID, isNear: Bool? = nil, now: Instant) {
+        preparation?.recordPreview(of: process, isNear: isNear, now: now)
+        drafts.recordPreview(of: process, isNear: isNear, now: now)
+    }
+
+    private mutating func proposal(_ context: inout Context) -> Proposal? {
+        if preparation?.isMalformed == true {
             context.statistics.malformed += 1
             fail(&context)
         }
-        guard case .complete(var handed) = step, context.isLeading, context.isUsable,
-            let view = context.view
+        guard preparation?.isComplete(context) == true, var handed = preparation.take()?.handed,
+            context.isLeading, context.isUsable, let view = context.view
         else { return nil }
         let branch: Message.Branch = handed.branch
         // The members of a pending branch have left it already.
         guard branch.nonce != 0 else {
-            return Proposal(
-                .merge,
-                members: view.members,
-                proof: [branch.epoch],
-                branch: handed
-            )
+            return Proposal(.merge, members: view.members, proof: [branch.epoch], branch: handed)
         }
         handed.hasRivalPrimary = negotiation?.hasRivalPrimary(context) ?? true
         var members: [Member] = view.members

@@ -3,7 +3,8 @@ import MeshWire
 /// One negotiation between the leaders of two branches.
 ///
 /// Both send a fixed summary under a nonce and rank the two summaries alike. The loser then stops
-/// taking commands and hands over its branch.
+/// taking commands and hands over its branch. If either side is large and the winner is not prepared,
+/// the loser only sends a draft.
 struct Negotiation: Sendable {
     enum Verdict: Sendable { case won, lost }
 
@@ -12,7 +13,15 @@ struct Negotiation: Sendable {
 
     let peer: ProcessID
     let nonce: UInt64
+    /// Whether this side has rehearsed the merge with a draft of the peer.
+    let isPrepared: Bool
     private(set) var verdict: Verdict?
+    /// Whether this side has lost, and goes on taking commands.
+    private(set) var sendsDraft: Bool = false
+    /// What this side has for the peer, and whether it has the state at their fork.
+    private var isLarge: Bool = false
+    private var hasFork: Bool = false
+    private var peerHasFork: Bool = false
     private var peerNonce: UInt64 = 0
     private let mine: BranchSummary
     private var theirs: BranchSummary?
@@ -25,10 +34,13 @@ struct Negotiation: Sendable {
     private var pageBytes: Int = 0
     private let openedAt: Instant
     private var progressAt: Instant
+    /// When the branch was last known to be on its way.
+    private var travelledAt: Instant?
     private var resendAt: Instant
     private var offeredAt: Instant?
 
-    init(with peer: ProcessID, view: View, _ context: inout Context) {
+    init(with peer: ProcessID, view: View, isPrepared: Bool = false, _ context: inout Context) {
+        self.isPrepared = isPrepared
         (self.peer, nonce) = (peer, context.random.next() | 1)
         (openedAt, progressAt, resendAt) = (context.now, context.now, context.now)
         let committed: Epoch = context.log.required.first(where: \.isCommitted)?.epoch ?? .zero
@@ -67,7 +79,9 @@ struct Negotiation: Sendable {
         let slack: Duration = context.peers.largestSlack * (6 + min(bytes / 4096, 256))
         let longest: Duration =
             Timeout.longestNegotiation + Timeout.branchTransfer * (pageBytes / 100)
-        return min(progressAt + timeout, openedAt + longest)
+        // The data that arrives may also be something else, so it extends the wait only up to a limit.
+        let start: Instant = min(travelledAt ?? openedAt, openedAt + Timeout.longestHandover)
+        return min(progressAt + timeout, start + longest)
             + min(slack, Timeout.longestNegotiationSlack)
     }
 
@@ -111,21 +125,33 @@ struct Negotiation: Sendable {
 
     mutating func didTransferPages(fetchedBytes: Int, now: Instant) {
         pageBytes = branch?.pages.byteCount ?? fetchedBytes
-        progressAt = now
+        progressAt = max(progressAt, now)
     }
 
     mutating func receiveKeepAlive(_ nonce: UInt64, now: Instant) {
         if nonce == peerNonce { progressAt = now }
     }
 
-    mutating func receive(_ offer: Message.MergeOffer, now: Instant) {
+    mutating func receive(_ offer: Message.MergeOffer, _ context: Context) {
+        let now: Instant = context.now
         if peerNonce != offer.nonce {
             assert(verdict == nil)
             (peerNonce, theirs, resendAt, progressAt) = (offer.nonce, offer.summary, now, now)
+            let merger: BranchMerger = BranchMerger(context.log)
+            isLarge = merger.isLarge(for: offer.summary.history)
+            hasFork = merger.checkpoint(atForkWith: offer.summary.history) != nil
         }
         if offer.echoed == nonce, !isEchoed { (isEchoed, resendAt, progressAt) = (true, now, now) }
         if isEchoed, verdict == nil, let theirs {
             (verdict, resendAt) = (mine.outranks(theirs) ? .won : .lost, now)
+            sendsDraft =
+                verdict == .lost && offer.bulk != .prepared && (isLarge || offer.bulk == .large)
+            peerHasFork = offer.hasFork
+        }
+        // The winner repeats its offer for as long as it waits for the branch.
+        if isBranchSent, offer.echoed == nonce {
+            progressAt = now
+            travelledAt = now
         }
         if offer.echoed != nonce, let offeredAt, now - offeredAt > Timeout.offerEcho {
             resendAt = now
@@ -136,21 +162,37 @@ struct Negotiation: Sendable {
     mutating func tick(_ context: inout Context) {
         guard context.now >= resendAt else { return }
         guard verdict == .lost, let theirs else {
+            if verdict == .won, context.peers[peer.tag]?.detector.isQueued(now: context.now) == true
+            {
+                travelledAt = context.now
+            }
             let timeout: Duration = context.timeout(isOfferLarge ? .largeOfferResend : .mergeResend)
             (resendAt, offeredAt) = (context.now + timeout, context.now)
-            let offer: Message.MergeOffer = .init(nonce: nonce, echoed: peerNonce, summary: mine)
+            let offer: Message.MergeOffer = .init(
+                nonce: nonce,
+                echoed: peerNonce,
+                summary: mine,
+                bulk: isPrepared ? .prepared : isLarge ? .large : .small,
+                hasFork: hasFork
+            )
             return context.send(.mergeOffer(offer), to: peer)
         }
         resendAt = context.now + context.timeout(.mergeResend)
         if branch == nil {
             let merger: BranchMerger = BranchMerger(context.log)
-            branch = merger.handover(to: theirs.history, nonce: nonce, echoed: peerNonce)
+            branch = merger.handover(
+                to: theirs.history,
+                nonce: nonce,
+                echoed: peerNonce,
+                isDraft: sendsDraft,
+                omitsLargeBase: peerHasFork
+            )
             if branch != nil { progressAt = context.now }
         }
         guard let branch else { return }
         guard isBranchSent else {
             isBranchSent = branch.byteCount > Self.smallBranch
-            return context.send(.branch(branch), to: peer)
+            return context.send(sendsDraft ? .draft(branch) : .branch(branch), to: peer)
         }
         resendAt = context.now + Timeout.branchKeepAlive
         context.send(.probe(Message.Probe(nonce: nonce, target: peer.tag)), to: peer)

@@ -2,82 +2,98 @@ import MeshWire
 
 /// Finds the commands that ran on both branches of a merge, which their states do not show.
 ///
-/// A command that is pending when a room splits can run on one side, and be retried on the other.
+/// A command that is pending when a room splits can run on one side, and be retried on the other. The side
+/// that its origin has left never hears that it was answered, and so keeps its outcome when the log is long gone.
 struct RepeatFinder {
-    private typealias Run = (position: Position, result: [UInt8]?)
+    private struct Run {
+        let position: Position
+        var command: Command?
+        var result: [UInt8]?
+        let requiresPrimary: Bool
+    }
 
     private let branch: Message.Branch
     private let history: SharedHistory
-    /// Where the loser ran each command that it still knows of.
-    private var losersRuns: [CommandKey: Run] = [:]
 
     init(_ branch: Message.Branch, history: SharedHistory) {
-        (self.branch, self.history) = (branch, history)
-        for former in branch.commands where [.applied, .joined].contains(former.outcome) {
-            losersRuns[CommandKey(former.command)] = (former.position, nil)
-        }
-        for record in branch.origins {
-            for outcome in record.outcomes {
-                let key: CommandKey = CommandKey(origin: record.origin, sequence: outcome.sequence)
-                losersRuns[key] = (outcome.position, outcome.result)
-            }
-        }
+        self.branch = branch
+        self.history = history
     }
 
     /// Returns the commands that both branches have run with the same outcome, or may have run.
     func repeats(in log: Log, of winner: Replica) -> [LosingBranch.RepeatedCommand] {
-        let logged: [(Command, Position)] = log.entries.compactMap { entry in
-            entry.command.map { ($0, entry.position) }
+        let applied: [MergedCommand] = branch.commands.filter {
+            [.applied, .joined].contains($0.outcome)
         }
-        // The winner keeps the outcome of an unanswered command after it has compacted the entry.
-        let answered: [(Command, Position)] = branch.commands.compactMap { former in
-            winner.answer(to: CommandKey(former.command)).outcome.map {
-                (former.command, $0.position)
+        let theirs: [CommandKey: Run] = runs(
+            of: applied.map { ($0.command, $0.position) },
+            branch.origins,
+            unknownTo: .winner
+        )
+        let ours: [CommandKey: Run] = runs(
+            of: log.entries.compactMap { entry in entry.command.map { ($0, entry.position) } },
+            winner.origins.records,
+            unknownTo: .loser
+        )
+        let answered: [Origin: UInt64] = Dictionary(
+            branch.origins.map { ($0.origin, $0.acknowledgedUpTo) },
+            uniquingKeysWith: max
+        )
+        // order: what a merge does with the commands does not depend on it
+        return Set(ours.keys).union(theirs.keys).compactMap { key in
+            let command: Command? = ours[key]?.command ?? theirs[key]?.command
+            switch (ours[key], theirs[key]) {
+            case (let mine?, let other?):
+                let isSame: Bool? = command.map {
+                    winner.machine.isSameOutcome(of: $0, other.result, mine.result)
+                }
+                guard isSame != false else { return nil }
+            // The origin of a final command may have given up instead of running it again.
+            case (let mine?, nil):
+                guard !mine.requiresPrimary, !branch.isComplete,
+                    key.sequence <= answered[key.origin] ?? 0
+                else { return nil }
+            case (nil, let other?):
+                guard !other.requiresPrimary, winner.answer(to: key) == .expired else { return nil }
+            case (nil, nil): return nil
+            }
+            return LosingBranch.RepeatedCommand(
+                command: command,
+                onWinner: ours[key]?.position,
+                onLoser: theirs[key]?.position,
+                results: [theirs[key]?.result, ours[key]?.result].compactMap(\.self),
+                isOriginOnLoser: branch.members.contains { Origin($0.process) == key.origin }
+            )
+        }
+    }
+
+    /// Returns the runs that a branch remembers; an earlier merge has dealt with those that `other` contains.
+    private func runs(
+        of commands: [(command: Command, position: Position)],
+        _ origins: [Origins.Record],
+        unknownTo other: SharedHistory.Side
+    ) -> [CommandKey: Run] {
+        var runs: [CommandKey: Run] = [:]
+        // A log can have a command twice, and then the first entry had the effect.
+        for (command, position) in commands.reversed() {
+            runs[CommandKey(command)] = Run(
+                position: position,
+                command: command,
+                requiresPrimary: command.requiresPrimary
+            )
+        }
+        for record in origins {
+            for outcome in record.outcomes {
+                let key: CommandKey = CommandKey(origin: record.origin, sequence: outcome.sequence)
+                runs[key] = Run(
+                    position: outcome.position,
+                    command: runs[key]?.command,
+                    result: outcome.result,
+                    requiresPrimary: outcome.requiresPrimary
+                )
             }
         }
-        var seen: Set<CommandKey> = []
-        // An earlier merge has dealt with an entry that the loser contains.
-        let known: [LosingBranch.RepeatedCommand] = (logged + answered).compactMap {
-            command,
-            position in
-            guard history.contains(position, on: .loser) == false,
-                seen.insert(CommandKey(command)).inserted
-            else { return nil }
-            return match(command, at: position, of: winner)
-        }
-        return known + forgotten(by: winner).filter { !seen.contains(CommandKey($0.command)) }
-    }
-
-    /// Returns the loser's commands whose origins have told the winner that they need no answer.
-    private func forgotten(by winner: Replica) -> [LosingBranch.RepeatedCommand] {
-        branch.commands.filter {
-            [.applied, .joined].contains($0.outcome)
-                && winner.answer(to: CommandKey($0.command)) == .expired
-                && history.contains($0.position, on: .winner) == false
-        }
-        .map { .init(command: $0.command, onWinner: nil, onLoser: $0.position, result: nil) }
-    }
-
-    private func match(
-        _ command: Command,
-        at position: Position,
-        of winner: Replica
-    ) -> LosingBranch.RepeatedCommand? {
-        let key: CommandKey = CommandKey(command)
-        guard let run = losersRuns[key] else {
-            let record: Origins.Record? = branch.origins.first { $0.origin == key.origin }
-            guard !branch.isComplete, record?.answer(key.sequence) == .expired else { return nil }
-            return .init(command: command, onWinner: position, onLoser: nil, result: nil)
-        }
-        let result: [UInt8]? = winner.answer(to: key).outcome?.result
-        guard history.contains(run.position, on: .winner) == false,
-            winner.machine.isSameOutcome(of: command, run.result, result)
-        else { return nil }
-        return .init(
-            command: command,
-            onWinner: position,
-            onLoser: run.position,
-            result: run.result
-        )
+        // order: each element is judged by itself
+        return runs.filter { history.contains($0.value.position, on: other) == false }
     }
 }

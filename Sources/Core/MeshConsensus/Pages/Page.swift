@@ -13,12 +13,12 @@ package protocol Page: AnyObject, Sendable {
 package typealias PageLookup = ([Digest]) -> [any Page]?
 
 /// Distinct pages, in the order in which they were added.
-struct PageSet: Sendable {
+package struct PageSet: Sendable {
     private(set) var all: [any Page] = []
     private(set) var byteCount: Int = 0
     private var indices: [Digest: Int] = [:]
 
-    init(_ pages: [any Page] = []) {
+    package init(_ pages: [any Page] = []) {
         indices.reserveCapacity(pages.count)
         for page in pages { insert(page) }
     }
@@ -35,7 +35,7 @@ struct PageSet: Sendable {
     }
 
     /// A ``PageLookup``.
-    func lookUp(_ digests: [Digest]) -> [any Page]? {
+    package func lookUp(_ digests: [Digest]) -> [any Page]? {
         let pages: [any Page] = digests.compactMap { self[$0] }
         return pages.count == digests.count ? pages : nil
     }

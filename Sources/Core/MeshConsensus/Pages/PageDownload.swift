@@ -4,8 +4,8 @@ import MeshWire
 struct PageDownload: Sendable {
     /// The pages of the state that are here.
     private var found: PageSet = PageSet()
-    /// The pages of an earlier attempt, most of which a newer state still has.
-    private var spare: PageSet
+    /// Pages that the caller has besides.
+    private let spare: PageSet
     /// The pages that were not requested yet, the next one last.
     private var missing: [Digest] = []
     private var requested: [Digest] = []
@@ -17,17 +17,22 @@ struct PageDownload: Sendable {
     var isWaiting: Bool { !missing.isEmpty || !requested.isEmpty }
     var hasPages: Bool { !found.isEmpty }
 
-    /// Prepares for another state.
-    mutating func restart() { self = PageDownload(reusing: found.isEmpty ? spare : found) }
+    /// The share of the pages that is here.
+    var percent: UInt8 {
+        let count: Int = found.all.count
+        return UInt8(100 * count / max(count + missing.count + requested.count, 1))
+    }
 
     /// A ``PageLookup`` that also searches the local states, and notes what has to be fetched.
-    mutating func lookUp(_ digests: [Digest], in log: ReplicatedLog) -> [any Page]? {
+    mutating func lookUp(_ digests: [Digest], _ context: Context) -> [any Page]? {
         if let pages = found.lookUp(digests) { return pages }
-        let local: PageSet = PageSet(([log.replica] + log.checkpoints).flatMap(\.machine.pages))
+        let local: PageSet = PageSet(
+            ([context.log.replica] + context.log.checkpoints).flatMap(\.machine.pages)
+        )
         var seen: Set<Digest> = []
         for digest in digests.reversed() where found[digest] == nil && seen.insert(digest).inserted
         {
-            if let page = local[digest] ?? spare[digest] {
+            if let page = local[digest] ?? spare[digest] ?? context.fetchedPages[digest] {
                 found.insert(page)
             } else {
                 missing.append(digest)
@@ -36,16 +41,17 @@ struct PageDownload: Sendable {
         return found.lookUp(digests)
     }
 
-    /// Takes a page, and returns whether it was awaited.
-    mutating func receive(_ bytes: [UInt8], _ context: Context) -> Bool {
+    /// Takes a page, and returns it if it was awaited.
+    mutating func receive(_ bytes: [UInt8], _ context: inout Context) -> (any Page)? {
         guard !requested.isEmpty, found.byteCount < ConsensusLimits.pagedBytes,
             let page = try? context.log.pristine.page(decoding: bytes),
             let index = requested.firstIndex(of: page.digest)
-        else { return false }
+        else { return nil }
         requested.remove(at: index)
         found.insert(page)
+        context.fetchedPages.add(page, now: context.now)
         fetchedBytes += bytes.count
-        return true
+        return page
     }
 
     /// Asks for more pages when half of the window is free, or else now and then as a sign of progress.

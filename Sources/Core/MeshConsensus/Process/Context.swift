@@ -17,6 +17,7 @@ struct Context: Sendable {
     var retired: [UInt64] = []
     var log: ReplicatedLog
     var peers: PeerTable
+    var fetchedPages: PageCache = PageCache()
     var random: SeededGenerator
     var statistics: ConsensusStatistics = ConsensusStatistics()
     private var output: ConsensusOutput = ConsensusOutput()

@@ -132,6 +132,17 @@ struct ReplicatedLog: Sendable {
         return .init(previous: previous, previousHash: hash, commit: commit, entries: entries)
     }
 
+    /// Returns whether the entries after `index` are few enough to be fetched while a view changes.
+    func isNearHead(_ index: UInt64) -> Bool {
+        var byteCount: Int = 0
+        return index >= chain.base.index
+            && chain.entries(after: index).allSatisfy {
+                byteCount += $0.bytes.count
+                // The entries that are under way at any time must never be too many.
+                return byteCount <= ConsensusLimits.entriesBytes
+            }
+    }
+
     // MARK: Writing
 
     /// Stops the process, in optimized builds too, before a log that breaks an invariant can be stored.
@@ -170,6 +181,11 @@ struct ReplicatedLog: Sendable {
         append(Entry(position: position, body: body))
         chain.markVerified(position.index)
         return position
+    }
+
+    /// Appends a page for a merge that this leader prepares.
+    mutating func sequence(_ page: any Page) {
+        append(Entry(position: Position(epoch: epoch, index: head + 1), page: page))
     }
 
     /// Appends an entry of a view that this process has not installed.
@@ -285,13 +301,13 @@ struct ReplicatedLog: Sendable {
             if replica.estranged.isEmpty, !checkpoints.isEmpty { checkpoints.removeAll() }
             return nil
         }
-        if case .view(let next) = entry.body, replica.losesMembers(next) {
-            checkpoints.append(replica)
-        }
+        let isFork: Bool =
+            if case .view(let next) = entry.body { replica.losesMembers(next) } else { false }
+        if isFork { checkpoints.append(replica) }
         let effect: Replica.Effect = replica.apply(entry, within: retention) {
             verifier.isGenuine($0)
         }
-        checkpoints.trim(to: retention.checkpoints, for: replica)
+        if isFork { checkpoints.trim(to: retention.checkpoints, for: replica) }
         releaseMergedBranch()
         return (entry, effect)
     }
@@ -397,7 +413,7 @@ struct ReplicatedLog: Sendable {
     }
 
     /// Returns `false` if the write is not the one in flight.
-    mutating func finishWrite(_ id: UInt64, isStored: Bool, now: Instant) -> Bool {
-        writer?.finish(id, isStored: isStored, now: now) == true
+    mutating func finishWrite(_ id: UInt64, _ outcome: StorageWrite.Outcome, now: Instant) -> Bool {
+        writer?.finish(id, outcome, now: now) == true
     }
 }

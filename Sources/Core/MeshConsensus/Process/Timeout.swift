@@ -173,6 +173,8 @@ struct Timeout: Sendable {
     /// What each 100 bytes of a branch add to that.
     static let branchTransfer: Duration = .milliseconds(1)
     static let longestNegotiation: Duration = .seconds(40)
+    /// What a branch that is still arriving adds to that; enough for the largest one at 250 kbit/s.
+    static let longestHandover: Duration = .seconds(600)
     static let longestNegotiationSlack: Duration = .seconds(60)
     /// Doubles with each failed negotiation.
     static let mergeBackOff: Duration = .milliseconds(60)
@@ -180,11 +182,25 @@ struct Timeout: Sendable {
     static let longestBusyBackOff: Timeout = Timeout(120, slack: 2)
     /// How often a leader that is planning a merge tells those who wait for its view.
     static let planning: Duration = .milliseconds(40)
+    /// How often a leader that rehearses a merge tells the losing members how far it is.
+    static let preparationNotice: Duration = .milliseconds(250)
+    /// The silence after which a rehearsal gives way to another, and after which it ends.
+    static let stalledPreparation: Duration = .seconds(2)
+    static let abandonedPreparation: Duration = .seconds(30)
+    /// The silence after which a rehearsal goes on without a member of the losing view.
+    static let preview: Timeout = Timeout(1000, slack: 4)
+    /// A batch of staged pages that commits within this time may be followed by a larger one.
+    static let stagedBatch: Duration = .milliseconds(50)
+    /// How long fetched pages wait for the next attempt.
+    static let cachedPages: Duration = .seconds(600)
     static let pendingBranchOffer: Timeout = Timeout(500, slack: 6)
 
     // MARK: Storage
 
     static let writeRetry: Duration = .milliseconds(250)
+    /// What each byte of the failed write adds to that, and the most that all of them add.
+    static let retriedByte: Duration = .microseconds(1)
+    static let longestWriteRetry: Duration = .seconds(20)
     /// How long a new commit index waits for another write to carry it to the disk.
     static let commitWrite: Duration = .milliseconds(500)
     /// A write below the first is fast; peers are told of one between the other two.
@@ -206,6 +222,8 @@ struct Timeout: Sendable {
     static let recoveryRetry: ClosedRange<Duration> = .milliseconds(40)...(.milliseconds(160))
     /// A restarted process starts no branch while a snapshot arrives with pauses shorter than this.
     static let recoveryDownload: Duration = .seconds(1)
+    /// The most that this adds to its wait; it then works alone, and fetches the rest in the background.
+    static let longestRecoveryDownload: Duration = .seconds(3)
 }
 
 extension Instant {

@@ -78,8 +78,8 @@ struct Follower: Sendable {
                 return reject(&context)
             }
             switch entry.body {
-            case .view, .merge, .page: return nil
-            case .command, .noop: context.log.append(entry)
+            case .view, .merge: return nil
+            case .command, .noop, .page: context.log.append(entry)
             }
         }
         let commit: UInt64 = min(append.commit, context.log.head)

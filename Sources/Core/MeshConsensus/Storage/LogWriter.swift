@@ -31,7 +31,9 @@ struct LogWriter: Sendable {
     /// The commit index of the last write, and when a higher one is written if nothing else is.
     private var writtenCommit: UInt64 = 0
     private var commitDue: Instant?
-    private var inFlight: (id: UInt64, mark: Mark, start: Instant)?
+    private var inFlight: (write: StorageWrite, mark: Mark, start: Instant)?
+    /// The write that is tried again as it is, because it has changed nothing.
+    private var rolledBack: (write: StorageWrite, mark: Mark)?
     /// The index of the stored snapshot, and the chain's hashes from there on; empty if unknown.
     private var base: UInt64 = 0
     private var hashes: [Digest] = []
@@ -121,6 +123,10 @@ struct LogWriter: Sendable {
             mark != synced || commitDue ?? .distantFuture <= now || snapshot != nil
             || pages?.hasGarbage == true
         guard inFlight == nil, retryAt.map({ $0 <= now }) ?? isDue else { return nil }
+        if let (write, mark) = rolledBack.take() {
+            inFlight = (write, mark, now)
+            return write
+        }
         forgetOutdated(in: log, pendingBranch: header.pendingBranch)
         // The entries before a view that has not committed may be many, and would be written again.
         let isLong: Bool = bytesUntilSnapshot < 0 || signaturesSinceSnapshot > Self.signatureLimit
@@ -135,7 +141,7 @@ struct LogWriter: Sendable {
         if hashes.isEmpty {
             assert(!write.pages.isEmpty && !write.replacesAll)
             write.id = SipHash.hash(write.pages[0].bytes)
-            inFlight = (write.id, synced, now)
+            inFlight = (write, synced, now)
             return write
         }
         writtenCommit = header.commit
@@ -152,7 +158,7 @@ struct LogWriter: Sendable {
         header.snapshots = snapshots
         write.header = header.encoded(digest: digest)
         write.id = SipHash.hash(write.header.suffix(32))
-        inFlight = (write.id, mark, now)
+        inFlight = (write, mark, now)
         return write
     }
 
@@ -208,17 +214,23 @@ struct LogWriter: Sendable {
     }
 
     /// Returns `false` if the write is not the one in flight.
-    mutating func finish(_ id: UInt64, isStored: Bool, now: Instant) -> Bool {
-        guard let (expected, mark, start) = inFlight, expected == id else { return false }
+    mutating func finish(_ id: UInt64, _ outcome: StorageWrite.Outcome, now: Instant) -> Bool {
+        guard let (write, mark, start) = inFlight, write.id == id else { return false }
         (inFlight, isFast) = (nil, now - start < Timeout.fastWrite)
         // A hang says nothing about the next write.
         if !isHung, !wasPaused { latency.record(now - start, now: now) }
         (isHung, wasPaused) = (false, false)
-        retryAt = isStored ? nil : now + Timeout.writeRetry
-        // After a failure the disk's contents are uncertain, so the retry replaces all of them.
-        if isStored {
-            synced = mark
-        } else {
+        // A disk that takes part of a large write must not be worn out by the attempts.
+        retryAt =
+            outcome == .stored
+            ? nil
+            : now + Timeout.writeRetry
+                + min(Timeout.retriedByte * write.byteCount, Timeout.longestWriteRetry)
+        switch outcome {
+        case .stored: synced = mark
+        case .rolledBack: rolledBack = (write, mark)
+        case .failed:
+            // The retry replaces all of the disk's contents.
             hashes = []
             snapshot = nil
             pages = nil

@@ -34,6 +34,14 @@ package struct StoredPage: Sendable {
 
 /// One transaction on a ``StoredState``; it must be atomic, and synced before it is reported done.
 package struct StorageWrite: Sendable {
+    package enum Outcome: Sendable {
+        case stored
+        /// Nothing was changed, as on a full disk, so the same write can be tried again.
+        case rolledBack
+        /// The disk's contents are uncertain.
+        case failed
+    }
+
     /// How long a write may take before its process steps aside.
     package static var timeout: Duration { Timeout.hungWrite }
 
@@ -48,6 +56,11 @@ package struct StorageWrite: Sendable {
     package var droppedPages: [Int] = []
     /// Whether the write depends on nothing that the disk holds, and drops all its pages.
     package var replacesAll: Bool = false
+
+    var byteCount: Int {
+        // order: a sum
+        ((snapshots ?? []) + entries + pages.map(\.bytes)).reduce(header.count) { $0 + $1.count }
+    }
 
     /// Whether the header, the snapshots and the entries stay as they are.
     package var hasOnlyPages: Bool { header.isEmpty }

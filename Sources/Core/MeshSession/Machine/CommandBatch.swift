@@ -6,8 +6,11 @@ package struct CommandBatch: Hashable, Sendable {
     /// The number of the writer's earlier commands.
     let previous: UInt64
     let payloads: [[UInt8]]
+    /// The version of the writer's state machine; zero if that is not known.
+    let version: UInt32
 
-    package init(writer: UInt64, previous: UInt64, payloads: [[UInt8]]) {
+    package init(writer: UInt64, previous: UInt64, payloads: [[UInt8]], version: UInt32 = 0) {
+        self.version = version
         self.writer = writer
         self.previous = previous
         self.payloads = payloads
@@ -24,6 +27,9 @@ package struct CommandBatch: Hashable, Sendable {
             payloads.append(try reader.readBlob(limit: Limits.valueBytes))
         }
         self.payloads = payloads
+        let hasVersion: Bool = reader.remaining >= 4
+        version = hasVersion ? try reader.read() : 0
+        guard hasVersion == (version != 0) else { throw .invalid(at: reader.offset) }
     }
 
     func encode(into output: inout ByteWriter) {
@@ -31,6 +37,7 @@ package struct CommandBatch: Hashable, Sendable {
         output.write(previous)
         output.writeCount(payloads.count)
         for payload in payloads { output.writeBlob(payload) }
+        if version != 0 { output.write(version) }
     }
 }
 
@@ -46,4 +53,28 @@ package struct CommandStamp: Hashable, Sendable {
 
     package let writer: UInt64
     package let kind: Kind
+    /// The version that a replica needs in order to apply it; zero if the log's snapshot tells that.
+    package internal(set) var version: UInt32
+}
+
+// writer u64 · kind u8, with bit 7 set if a version u32 follows
+extension CommandStamp {
+    private static let versionFlag: UInt8 = 0x80
+
+    func encode(into output: inout ByteWriter) {
+        output.write(writer)
+        output.write(kind.rawValue | (version == 0 ? 0 : Self.versionFlag))
+        if version != 0 { output.write(version) }
+    }
+
+    @_lifetime(reader: copy reader)
+    init(reading reader: inout ByteReader) throws(WireError) {
+        writer = try reader.read()
+        let flags: UInt8 = try reader.read()
+        let hasVersion: Bool = flags & Self.versionFlag != 0
+        version = hasVersion ? try reader.read() : 0
+        guard let kind = Kind(rawValue: flags & ~Self.versionFlag), hasVersion == (version != 0)
+        else { throw .invalid(at: reader.offset) }
+        self.kind = kind
+    }
 }

@@ -8,37 +8,15 @@ enum LogReplay: Hashable, Sendable {
     /// The loser's commands follow the winner's. The table shows how many there should be.
     case append([LogRecord], WriterTable)
 
-    init?(of loser: OrderedLog, into winner: OrderedLog, history: SharedHistory) {
-        guard let theirs = loser.machine else { return nil }
-        func isKnown(_ position: Position) -> Bool? { history.contains(position, on: .winner) }
-        let isSameMachine: Bool =
-            winner.machine?.snapshot.name.utf8.elementsEqual(theirs.snapshot.name.utf8) ?? true
-        // If the winner once had this log, it has ended the session and begun another.
-        let isNew: Bool = isKnown(max(loser.head.position, theirs.savedAt)) != true
-        if winner.nextIndex == 0, isSameMachine, isNew, winner.isUnused || loser.nextIndex > 0 {
-            self = .replace(loser)
-            return
-        }
-        guard let ours = winner.machine?.writers else { return nil }
-        let records: [LogRecord] = loser.entries.filter { record in
-            guard isSameMachine, let writer = record.stamp?.writer else { return false }
-            if ours.mayHaveEvicted(writer) { return isKnown(record.position) == false }
-            let count: UInt64 = ours[writer]
-            if record.draft.number > count { return count > 0 || isKnown(record.position) != true }
-            // The batch that was in flight at the split may have run on both sides.
-            return count - record.draft.number < MachineLimits.batchCount
-                && isKnown(record.position) != true && winner.entry(at: record.index) != record
-        }
-        let writers: [WriterTable.Entry] = theirs.writers.entries.filter {
-            ours.mayHaveEvicted($0.writer)
-                ? isKnown($0.updatedAt) != true : $0.count > ours[$0.writer]
-        }
-        guard !records.isEmpty || !writers.isEmpty else { return nil }
-        self = .append(records, WriterTable(entries: writers))
-    }
-
     /// Changes the winner's log, which may grow by `space` bytes, and returns its new entries.
-    func apply(to log: inout OrderedLog, space: Int, at position: Position) -> [LogRecord] {
+    ///
+    /// Its backlog grows to at most `backlogLimit`, unless the whole log is replaced.
+    func apply(
+        to log: inout OrderedLog,
+        space: Int,
+        backlogLimit: Int? = nil,
+        at position: Position
+    ) -> [LogRecord] {
         switch self {
         case .replace(let loser)
         where log.nextIndex == 0 && loser.byteCount - log.byteCount <= space:
@@ -52,6 +30,7 @@ enum LogReplay: Hashable, Sendable {
                 at: position
             )
         case .append(let records, let writers):
+            let space: Int = min(space, backlogLimit.map { $0 - log.backlogBytes } ?? space)
             return log.replay(records, of: writers, space: space, at: position)
         }
     }

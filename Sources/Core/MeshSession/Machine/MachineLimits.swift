@@ -8,10 +8,9 @@ package enum MachineLimits {
     package static let batchCount: Int = 64
     package static let batchBytes: Int = 64 << 10
     /// The cost of the entries after the snapshot at which writers must wait for the next.
-    static let backlogBytes: Int = 1536 << 10
-    /// The same with the entries that merges add, which cannot wait.
-    static let mergedBacklogBytes: Int = 2 * backlogBytes
-    static let logBytes: Int = mergedBacklogBytes + SessionLimits.logBytes
+    package static let backlogBytes: Int = 1536 << 10
+    /// The cost of all entries; merges cannot wait for a snapshot, and may take what the room has.
+    static let logBytes: Int = SessionLimits.stateBytes
     static let logEntries: Int = logBytes / OrderedLog.overheadBytes
     package static let writers: Int = 256
     static let losses: Int = 16

@@ -1,35 +1,58 @@
 import MeshConsensus
 import MeshWire
 
-/// The writes and additions that ran on both branches of a merge, because their origins retried them.
+/// The writes, deletions and additions that ran on both branches of a merge, because their origins retried them.
 struct RepeatedChanges {
-    /// Whether the loser has run a write, or has forgotten too much to tell.
+    /// Whether the other branch has run a write too, or only knows that its origin has had an answer.
     enum Certainty { case certain, possible }
 
     private var winner: [Position: Certainty] = [:]
-    private var loser: Set<Position> = []
+    private var loser: [Position: Certainty] = [:]
+    /// The loser's runs of the writes whose origins are its members.
+    private var local: Set<Position> = []
     private var sums: [ValueSlot: Int64] = [:]
     private var written: Set<ValueSlot> = []
+    private var deleted: Set<ValueSlot> = []
+    /// Whether both branches may have made an addition whose amount is forgotten.
+    private(set) var hasUnknownSums: Bool = false
 
     init(_ commands: [LosingBranch.RepeatedCommand]) {
         for record in commands {
-            if case .refused? = record.result.flatMap({ try? CommandResult(decoding: $0) }) {
+            let results: [CommandResult] = record.results.compactMap {
+                try? CommandResult(decoding: $0)
+            }
+            guard !results.contains(where: { if case .refused = $0 { true } else { false } }) else {
                 continue
             }
-            let command: Command = record.command
-            guard let change = try? RoomCommand(type: command.type, payload: command.payload)
-            else { continue }
-            written.formUnion(Self.keys(writtenBy: change).map { ValueSlot(command.session, $0) })
-            guard let onWinner = record.onWinner else { continue }
-            switch change {
-            case .put, .compareAndSet, .edit, .importValues(_, .commit):
-                winner[onWinner] = record.onLoser == nil ? .possible : .certain
-                if let position = record.onLoser { loser.insert(position) }
-            case .add(let key, let amount) where record.onLoser != nil:
-                sums[ValueSlot(command.session, key), default: 0] &+= amount
+            let change: RoomCommand? = record.command.flatMap {
+                try? RoomCommand(type: $0.type, payload: $0.payload)
+            }
+            if let change, let session = record.command?.session {
+                written.formUnion(Self.keys(writtenBy: change).map { ValueSlot(session, $0) })
+                if record.onWinner != nil, record.onLoser != nil {
+                    deleted.formUnion(Self.keys(deletedBy: change).map { ValueSlot(session, $0) })
+                }
+                if case .add(let key, let amount) = change {
+                    sums[ValueSlot(session, key), default: 0] &+= amount
+                }
+            }
+            switch (change, results.first) {
+            case (.put?, _), (.compareAndSet?, _), (.edit?, _), (.importValues(_, .commit)?, _),
+                (nil, .stored?):
+                note(record)
+            case (nil, .counted?): hasUnknownSums = true
             default: break
             }
         }
+    }
+
+    private mutating func note(_ record: LosingBranch.RepeatedCommand) {
+        let certainty: Certainty =
+            record.onWinner == nil || record.onLoser == nil ? .possible : .certain
+        if let position = record.onWinner { winner[position] = certainty }
+        guard let position = record.onLoser else { return }
+        loser[position] = certainty
+        if record.isOriginOnLoser { local.insert(position) }
     }
 
     private static func keys(writtenBy command: RoomCommand) -> [String] {
@@ -41,16 +64,33 @@ struct RepeatedChanges {
         }
     }
 
+    private static func keys(deletedBy command: RoomCommand) -> [String] {
+        switch command {
+        case .delete(let key, _): [key]
+        case .edit(let edits): edits.filter { $0.value == nil }.map(\.key)
+        default: []
+        }
+    }
+
+    /// Returns whether both branches have run a deletion of a key, so that any value that it has now came later.
+    func hasDeleted(_ slot: ValueSlot) -> Bool { deleted.contains(slot) }
+
     var hasRunsOnWinner: Bool { !winner.isEmpty }
 
     /// Returns whether both branches may have written a key, so that one that lacks it has deleted it.
     func mayHaveWritten(_ slot: ValueSlot) -> Bool { written.contains(slot) }
 
-    /// Returns `nil` unless a value of the winner comes from a write that the loser may have run too.
-    func onWinner(_ value: StoredValue) -> Certainty? { winner[value.version] }
+    /// Returns `nil` unless a register of the winner comes from a write that the loser may have run too.
+    func onWinner(_ value: StoredValue) -> Certainty? {
+        if case .bytes = value.content { winner[value.version] } else { nil }
+    }
 
-    /// Returns whether a value of the loser comes from a write that the winner has run too.
-    func isOnLoser(_ value: StoredValue) -> Bool { loser.contains(value.version) }
+    /// Returns `nil` unless a register of the loser comes from a write that the winner may have run too.
+    func onLoser(_ value: StoredValue) -> Certainty? {
+        if case .bytes = value.content { loser[value.version] } else { nil }
+    }
+
+    func isWriterOnLoser(_ value: StoredValue) -> Bool { local.contains(value.version) }
 
     /// Returns the loser's value without the additions that the winner has made too.
     func ownPart(of value: StoredValue?, in slot: ValueSlot) -> ValueContent? {

@@ -21,8 +21,9 @@ struct RevisionComparison {
     /// Compares the values of a key that differs between the winner's session and the loser's.
     func compare(_ key: String, winner ours: RoomSession, loser theirs: RoomSession) -> Verdict {
         func isKnown(_ value: StoredValue, to side: SharedHistory.Side) -> Bool? {
-            // A session that a merge brings keeps the revisions that its values had on their branch.
-            let arrival: Position = max(value.version, (side == .winner ? theirs : ours).broughtAt)
+            // Values that a merge brings keep the revisions that they had on their branch.
+            let holder: RoomSession = side == .winner ? theirs : ours
+            let arrival: Position = max(holder.writes.arrival(of: value.version), holder.broughtAt)
             let isSameSession: Bool = ours.startedAt == theirs.startedAt
             return self.isKnown(value.version, to: side, arrival: isSameSession ? arrival : nil)
         }
@@ -61,7 +62,7 @@ struct RevisionComparison {
         guard let known = history.contains(revision, on: side) else {
             return arrival.map { history.precedesSharedView($0, on: writer) } == true ? true : nil
         }
-        // A merge gives a new revision to a value that the other branch may have had.
+        // A merge gives its own revision to an attachment, and in Huddle 1.x to a value, that the other branch may have had.
         let isCopy: Bool = history.isMerge(revision, on: writer)
         return !known && isCopy && history.fork != .zero ? nil : known
     }

@@ -25,6 +25,10 @@ struct RoomMerge: MergePlanner {
     private var tables: TableMerge
     /// Sessions of the loser's whose values went into the winner's session of the same slot.
     private var folded: [SessionID] = []
+    /// The conflicts that are about whole sessions.
+    private var disputed: [Conflict.ID] = []
+    /// The state machines to merge, once it is known how much space the sessions leave.
+    private var machines: [(loser: OrderedLog, winner: RoomSession)] = []
 
     init(_ branch: LosingBranch, ours: RoomState, theirs: RoomState) {
         base = branch.base as? RoomState
@@ -35,20 +39,24 @@ struct RoomMerge: MergePlanner {
         winners = branch.winners
         commands = branch.commands
         revisions = RevisionComparison(history: branch.history)
-        tables = TableMerge(branch, paging: ours.paging)
+        tables = TableMerge(branch, ours: ours, theirs: theirs)
         mergeProfiles()
         mergeSessions()
         let attached: Int = patch.sessions.flatMap(\.added).reduce(0) { $0 + $1.entry.byteCount }
-        tables.space = limits.roomBytes - limits.usage(of: remainingSessions) - attached
+        let replayed: Int = replayCommands(
+            space: limits.spaceForOtherData(in: remainingSessions) - attached
+        )
+        tables.space = limits.roomBytes - limits.usage(of: remainingSessions) - attached - replayed
     }
 
     mutating func step() -> MergePlan? {
         guard tables.advance() else { return nil }
         tables.finish(&patch)
         patch.sessions.removeAll(where: \.isEmpty)
-        mergeConflicts()
-        var plan: MergePlan = MergePlan(outcomes: outcomes(of: commands), patch: patch.encoded)
-        plan.pages = patch.tables.flatMap(\.values.pages)
+        let (bytes, pages): ([UInt8], [any Page]) = patch.encoded(ours.paging)
+        var plan: MergePlan = MergePlan(outcomes: outcomes(of: commands), patch: bytes)
+        var known: Set<Digest> = tables.known
+        plan.pages = pages.filter { known.insert($0.digest).inserted }
         return plan
     }
 
@@ -103,9 +111,9 @@ struct RoomMerge: MergePlanner {
                 .map { .init(participant: $0.id, isRemoval: false) }
             let remains: Bool = changes.isEmpty || changes.left.count < session.participants.count
             if finals.protects(session) {
-                // It ends only if these were its last participants, and no disk keeps it.
+                // It ends only if these were its last participants, and it has nothing to keep.
                 if !changes.isEmpty { departures.append(changes) }
-            } else if ending == .contested, remains {
+            } else if ending == .contested, remains || session.outlastsMerges {
                 surfaceEnding(of: session, isKept: true)
                 if !changes.isEmpty { departures.append(changes) }
             } else {
@@ -159,14 +167,17 @@ struct RoomMerge: MergePlanner {
         tables.bring(session)
     }
 
+    private mutating func dispute(_ conflict: Conflict) {
+        disputed.append(conflict.id)
+        tables.list(conflict)
+    }
+
     /// There is no place for a session of the loser's.
     private mutating func drop(_ session: RoomSession, kept: Conflict.Side) {
-        patch.conflicts.append(
+        dispute(
             Conflict(
-                session: session.id,
-                subject: .session,
-                key: "",
-                base: nil,
+                about: .session,
+                of: session.id,
                 kept: kept,
                 lost: [
                     .init(
@@ -189,7 +200,7 @@ struct RoomMerge: MergePlanner {
         var changes = RoomPatch.Session(id: mine.id)
         tables.merge(session, into: mine, from: nil)
         mergeJournal(of: session, into: mine, nil, &changes)
-        replayCommands(of: session, into: mine)
+        if finals.hasUnmergedWrites(session) { machines.append((session.log, mine)) }
         folded.append(session.id)
         patch.sessions.append(changes)
     }
@@ -198,12 +209,10 @@ struct RoomMerge: MergePlanner {
     private mutating func surfaceEnding(of session: RoomSession, isKept: Bool) {
         // A standing session ends whenever it is empty and starts again on demand, so nobody decided anything.
         guard !session.isStanding || session.hasData else { return }
-        patch.conflicts.append(
+        dispute(
             Conflict(
-                session: session.id,
-                subject: .ending,
-                key: "",
-                base: nil,
+                about: .ending,
+                of: session.id,
                 kept: .init(
                     content: .bytes([]),
                     author: .zero,
@@ -225,14 +234,19 @@ struct RoomMerge: MergePlanner {
         changes.kicked = session.kicked.filter { !mine.kicked.contains($0) }
         tables.merge(session, into: mine, from: before)
         mergeJournal(of: session, into: mine, before, &changes)
-        replayCommands(of: session, into: mine)
-        if session.activity != mine.activity, base == nil || session.activity != before?.activity {
-            patch.conflicts.append(
+        if finals.hasUnmergedWrites(session) { machines.append((session.log, mine)) }
+        // A node that restarts before its join has finished begins the room's session without the room's name.
+        let isBlank: Bool =
+            before == nil && session.activity.payload.isEmpty
+            && session.activity.identifier == mine.activity.identifier
+            && session.startedAt != mine.startedAt
+        if session.activity != mine.activity, base == nil || session.activity != before?.activity,
+            !isBlank
+        {
+            dispute(
                 Conflict(
-                    session: session.id,
-                    subject: .activity,
-                    key: "",
-                    base: nil,
+                    about: .activity,
+                    of: session.id,
                     kept: .init(mine.activity),
                     lost: [.init(session.activity)]
                 )
@@ -241,11 +255,21 @@ struct RoomMerge: MergePlanner {
         patch.sessions.append(changes)
     }
 
-    private mutating func replayCommands(of session: RoomSession, into mine: RoomSession) {
-        guard finals.hasUnmergedWrites(session),
-            let log = LogReplay(of: session.log, into: mine.log, history: revisions.history)
-        else { return }
-        patch.replays.append(.init(session: mine.id, log: log))
+    /// Returns how much of `space` the commands take.
+    private mutating func replayCommands(space: Int) -> Int {
+        var growth: Int = 0
+        for (loser, winner) in machines {
+            let merge: MachineMerge = MachineMerge(
+                of: loser,
+                into: winner,
+                history: revisions.history,
+                space: space - growth
+            )
+            if let log = merge.replay { patch.replays.append(.init(session: winner.id, log: log)) }
+            for remains in merge.remains { tables.list(remains) }
+            growth += merge.growth
+        }
+        return growth
     }
 
     private func mergeParticipants(
@@ -315,37 +339,6 @@ struct RoomMerge: MergePlanner {
         }
     }
 
-    // MARK: Conflicts
-
-    /// Conflicts of earlier merges: those of both, less what either has acknowledged.
-    private mutating func mergeConflicts() {
-        for var conflict in theirs.conflicts.conflicts {
-            conflict.lost = conflict.sides(notIn: base)
-            conflict.lost = conflict.sides(notIn: ours)
-            if !conflict.lost.isEmpty { patch.conflicts.insert(conflict, at: 0) }
-        }
-        // The loser's acknowledgment does not cover what the winner has listed since the fork.
-        for conflict in ours.conflicts.conflicts
-        where theirs.conflicts.conflict(conflict.session, conflict.subject, conflict.key) == nil
-            && conflict.sides(notIn: base).isEmpty
-        {
-            patch.settled.append(
-                .init(session: conflict.session, subject: conflict.subject, key: conflict.key)
-            )
-        }
-        // What the list has no room for must not make the merge entry too long to be sent either.
-        var bytes = 0
-        let fitting = patch.conflicts.prefix(SessionLimits.conflicts).prefix { conflict in
-            bytes += conflict.byteCount
-            return bytes <= SessionLimits.conflictBytes
-        }
-        // Without the base, what both branches counted before the fork is counted twice.
-        let counted: Int = Int(theirs.conflicts.unlisted) - Int(base?.conflicts.unlisted ?? 0)
-        let omitted: Int = patch.conflicts.dropFirst(fitting.count).reduce(0) { $0 + $1.lost.count }
-        patch.unlisted = UInt32(clamping: max(counted, 0) + omitted + values.unlistedCount)
-        patch.conflicts = Array(fitting)
-    }
-
     // MARK: Fates
 
     /// The fate of each command, in their order.
@@ -396,7 +389,7 @@ struct RoomMerge: MergePlanner {
         switch command {
         case .setProfile, .join, .leave, .remove, .requestState, .acknowledgeConflict,
             .removeAttachment, .removeAttachments, .refuseMove, .rejectMove,
-            .declineHosting, .saveSnapshot:
+            .declineHosting, .saveSnapshot, .acknowledgeConflicts, .listUndoneCommands:
             return .applied
         case .playback:
             // The winner's timelines stay; whoever plays something else says so again.
@@ -421,20 +414,14 @@ struct RoomMerge: MergePlanner {
             }
             return [.conflict, .applied].first(where: outcomes.contains) ?? .superseded
         case .startSession:
-            let isDropped = patch.conflicts.contains {
-                $0.session == session && $0.subject == .session
-            }
+            let isDropped = disputed.contains(Conflict.ID(session, .session, ""))
             if folded.contains(session) { return .joined }
             return isDropped ? .conflict : .applied
         case .endSession:
-            let isKept = patch.conflicts.contains {
-                $0.session == session && $0.subject == .ending
-            }
+            let isKept = disputed.contains(Conflict.ID(session, .ending, ""))
             return isKept ? .conflict : .applied
         case .setActivity:
-            let isLost = patch.conflicts.contains {
-                $0.session == session && $0.subject == .activity
-            }
+            let isLost = disputed.contains(Conflict.ID(session, .activity, ""))
             if isLost { return .conflict }
             return ours.session(session)?.activity == theirs.session(session)?.activity
                 ? .applied : .superseded
@@ -486,19 +473,6 @@ extension RoomSession {
             }
             || journal != before.journal || log != before.log
             || playback.timelines != before.playback.timelines
-    }
-}
-
-extension Conflict {
-    /// The losing sides that `state` does not list.
-    ///
-    /// Deletions are all equal, so each matches once.
-    fileprivate func sides(notIn state: RoomState?) -> [Side] {
-        var sides: [Side] = lost
-        for known in state?.conflicts.conflict(session, subject, key)?.lost ?? [] {
-            if let index = sides.firstIndex(of: known) { sides.remove(at: index) }
-        }
-        return sides
     }
 }
 

@@ -1,10 +1,13 @@
+import MeshConsensus
 import MeshWire
 
 /// What a merge changes in the room's state, ready to be done on every replica alike.
 ///
 /// ```
-/// version u8 (1; 2 with tables)
-/// in version 2, the tables that replace sessions' values:  session 16 · table by reference …
+/// version u8: 3; or 4 and the digests of the ``PatchPages`` that hold a patch of version 3
+/// digests of the pages below, which are staged or part of the state: 32 …
+/// the tables that replace sessions' values:  session 16 · table by reference …
+/// replacesConflicts u8 (· list of conflicts by reference)
 /// profiles:  process 48 · profile …
 /// ended:     session 16 …
 /// started:   session as in a snapshot …
@@ -12,12 +15,16 @@ import MeshWire
 ///              left:    participant 16 · removed u8 …
 ///              joined:  participant 16 · process 48 …
 ///              bans:    node 32 …   kicked: participant 16 …
-///              values:  text key · present u8 (· content · author 16) …
+///              values:  text key · present u8 (· content · author 16 · version 24) …
 ///              removed: attachment 16 …   added: record as in a snapshot …
-/// conflicts: as in a snapshot …        settled: session 16 · subject u8 · text key …
+///              lowestRevision 24
+/// conflicts: conflict …        settled: id …        (see Conflict+Coding.swift)
 /// unlisted u32
 /// replays, unless there are none:  session 16 · replay (see LogReplay) …
 /// ```
+///
+/// Stored patches of the versions 1 and 2 have no digests, list of conflicts, versions or lowest revisions.
+/// Version 1 has no tables either, and those of version 2 take the staged pages in their order.
 struct RoomPatch: Hashable, Sendable {
     struct Profile: Hashable, Sendable {
         var process: ProcessID
@@ -40,9 +47,13 @@ struct RoomPatch: Hashable, Sendable {
         /// `nil`: removed.
         var content: ValueContent?
         var author: ParticipantID
+        /// The entry that wrote it on the losing branch; zero if the merge itself makes the value.
+        var version: Position = .zero
 
-        func update(version: Position) -> ValueTable.Update {
-            (key, content.map { StoredValue(content: $0, version: version, author: author) })
+        /// `merge` is the position of the merge entry, or zero while that is pending.
+        func update(at merge: Position) -> ValueTable.Update {
+            let version: Position = version == .zero ? merge : version
+            return (key, content.map { StoredValue(content: $0, version: version, author: author) })
         }
     }
 
@@ -55,17 +66,13 @@ struct RoomPatch: Hashable, Sendable {
         var values: [Value] = []
         var removed: [AttachmentID] = []
         var added: [JournalRecord] = []
+        /// The lowest revision of the values that it gets, here or in a table; zero if it gets none.
+        var lowestRevision: Position = .zero
 
         var isEmpty: Bool {
             left.isEmpty && joined.isEmpty && bans.isEmpty && kicked.isEmpty && values.isEmpty
-                && removed.isEmpty && added.isEmpty
+                && removed.isEmpty && added.isEmpty && lowestRevision == .zero
         }
-    }
-
-    struct Settled: Hashable, Sendable {
-        var session: SessionID
-        var subject: Conflict.Subject
-        var key: String
     }
 
     struct Replay: Hashable, Sendable {
@@ -78,25 +85,48 @@ struct RoomPatch: Hashable, Sendable {
     var started: [RoomSession] = []
     var sessions: [Session] = []
     var conflicts: [Conflict] = []
-    var settled: [Settled] = []
+    var settled: [Conflict.ID] = []
+    /// Takes the place of both if they would be too large.
+    var conflictList: ConflictList?
     var unlisted: UInt32 = 0
     var replays: [Replay] = []
-    /// Sorted by session; their pages precede the merge's view in the log.
+    /// Sorted by session.
     var tables: [PagedTable] = []
 
     var isEmpty: Bool {
         profiles.isEmpty && ended.isEmpty && started.isEmpty && sessions.isEmpty
             && conflicts.isEmpty
             && settled.isEmpty && unlisted == 0 && replays.isEmpty && tables.isEmpty
+            && conflictList == nil
     }
+
+    private var pages: [any Page] { tables.flatMap(\.values.pages) + (conflictList?.pages ?? []) }
 }
 
 extension RoomPatch {
-    var encoded: [UInt8] {
-        guard !isEmpty else { return [] }
+    private static let version: UInt8 = 3
+    private static let pagedVersion: UInt8 = 4
+
+    /// Returns the bytes for the merge entry, and all pages that they name.
+    func encoded(_ paging: Paging) -> (bytes: [UInt8], pages: [any Page]) {
+        guard !isEmpty else { return ([], []) }
+        let pages: [any Page] = pages
+        let body: [UInt8] = body(naming: pages)
+        guard body.count > paging.bulkBytes / 2 else { return (body, pages) }
+        let parts: [ValuePage] = PatchPages.cut(body, paging)
+        var writer: ByteWriter = ByteWriter()
+        writer.write(Self.pagedVersion)
+        writer.write(digestsOf: parts)
+        return (writer.bytes, pages + parts)
+    }
+
+    private func body(naming pages: [any Page]) -> [UInt8] {
         var writer = ByteWriter(capacity: 256)
-        writer.write(UInt8(tables.isEmpty ? 1 : 2))
-        if !tables.isEmpty { PagedTable.encode(tables, into: &writer) }
+        writer.write(Self.version)
+        writer.write(digestsOf: pages)
+        PagedTable.encode(tables, into: &writer)
+        writer.write(flag: conflictList != nil)
+        conflictList?.encodeReferences(into: &writer)
         writer.writeCount(profiles.count)
         for shown in profiles {
             writer.write(shown.process)
@@ -111,11 +141,7 @@ extension RoomPatch {
         writer.writeCount(conflicts.count)
         for conflict in conflicts { conflict.write(to: &writer) }
         writer.writeCount(settled.count)
-        for item in settled {
-            writer.write(item.session)
-            writer.write(item.subject.rawValue)
-            writer.writeString(item.key)
-        }
+        for id in settled { id.write(to: &writer) }
         writer.write(unlisted)
         if !replays.isEmpty { writer.writeCount(replays.count) }
         for replay in replays {
@@ -128,11 +154,37 @@ extension RoomPatch {
     /// The patch with these bytes for a room that has staged its pages; no bytes are an empty one.
     init(decoding bytes: [UInt8], for room: RoomState) throws(WireError) {
         guard !bytes.isEmpty else { return }
+        var known: PageSet?
+        func lookUp(_ digests: [Digest]) -> [any Page]? {
+            guard !digests.isEmpty else { return [] }
+            known = known ?? PageSet(room.pagesForMerge)
+            return known?.lookUp(digests)
+        }
+        var body: [UInt8] = bytes
+        if bytes[0] == Self.pagedVersion {
+            var reader: ByteReader = ByteReader(bytes.raw.extracting(1..<bytes.count))
+            body = try PatchPages.join(reader.readPages(lookUp))
+            try reader.finish()
+        }
+        try read(body, for: room, pages: lookUp)
+    }
+
+    private mutating func read(
+        _ bytes: [UInt8],
+        for room: RoomState,
+        pages lookUp: PageLookup
+    ) throws(WireError) {
         var reader = ByteReader(bytes.raw)
         let version: UInt8 = try reader.read()
-        guard version == 1 || version == 2 else { throw .unknownType(version, at: 0) }
-        var pages: ArraySlice<ValuePage> = room.staged.pages[...]
-        if version == 2 { tables = try PagedTable.readList(&reader, pages: &pages) }
+        let isCurrent: Bool = version == Self.version
+        guard isCurrent || (1...2).contains(version), isCurrent == room.rules.mergesLosslessly
+        else { throw .unknownType(version, at: 0) }
+        var pages: ArraySlice<ValuePage> =
+            isCurrent ? try reader.readPages(lookUp) : ArraySlice(room.staged.pages)
+        if version > 1 { tables = try PagedTable.readList(&reader, pages: &pages) }
+        if isCurrent, try reader.readFlag() {
+            conflictList = try ConflictList(readingReferences: &reader, to: &pages)
+        }
         for _ in 0..<(try reader.readCount(limit: SessionLimits.members)) {
             profiles.append(
                 Profile(
@@ -148,19 +200,15 @@ extension RoomPatch {
             started.append(try RoomSession(reading: &reader, limits: room.limits, room.paging))
         }
         for _ in 0..<(try reader.readCount(limit: Limits.sessions)) {
-            sessions.append(try Session(reading: &reader, limits: room.limits))
+            sessions.append(
+                try Session(reading: &reader, hasRevisions: isCurrent, limits: room.limits)
+            )
         }
-        for _ in 0..<(try reader.readCount(limit: SessionLimits.conflicts)) {
+        for _ in 0..<(try reader.readCount(limit: reader.remaining)) {
             conflicts.append(try Conflict(reading: &reader))
         }
-        for _ in 0..<(try reader.readCount(limit: SessionLimits.conflicts)) {
-            settled.append(
-                Settled(
-                    session: try reader.read(),
-                    subject: try reader.readCase(),
-                    key: try reader.readString(limit: Limits.keyBytes)
-                )
-            )
+        for _ in 0..<(try reader.readCount(limit: reader.remaining)) {
+            settled.append(try Conflict.ID(reading: &reader))
         }
         unlisted = try reader.read()
         if reader.remaining > 0 {
@@ -199,15 +247,21 @@ extension RoomPatch.Session {
             guard let content = value.content else { continue }
             writer.write(content)
             writer.write(value.author)
+            writer.write(value.version)
         }
         writer.writeCount(removed.count)
         for attachment in removed { writer.write(attachment) }
         writer.writeCount(added.count)
         for record in added { writer.write(record) }
+        writer.write(lowestRevision)
     }
 
     @_lifetime(reader: copy reader)
-    fileprivate init(reading reader: inout ByteReader, limits: StateLimits) throws(WireError) {
+    fileprivate init(
+        reading reader: inout ByteReader,
+        hasRevisions: Bool,
+        limits: StateLimits
+    ) throws(WireError) {
         self.init(id: try reader.read())
         for _ in 0..<(try reader.readCount(limit: Limits.participants)) {
             left.append(
@@ -232,7 +286,12 @@ extension RoomPatch.Session {
                 continue
             }
             values.append(
-                .init(key: key, content: try reader.readContent(), author: try reader.read())
+                .init(
+                    key: key,
+                    content: try reader.readContent(),
+                    author: try reader.read(),
+                    version: hasRevisions ? try reader.readPosition() : .zero
+                )
             )
         }
         for _ in 0..<(try reader.readCount(limit: SessionLimits.journalEntries)) {
@@ -241,47 +300,6 @@ extension RoomPatch.Session {
         for _ in 0..<(try reader.readCount(limit: SessionLimits.journalEntries)) {
             added.append(try reader.readJournalRecord())
         }
-    }
-}
-
-extension Conflict {
-    func write(to writer: inout ByteWriter) {
-        writer.write(session)
-        writer.write(subject.rawValue)
-        writer.writeString(key)
-        writer.write(flag: base != nil)
-        if let base { writer.write(base) }
-        kept.write(to: &writer)
-        writer.writeCount(lost.count)
-        for side in lost { side.write(to: &writer) }
-    }
-
-    @_lifetime(reader: copy reader)
-    init(reading reader: inout ByteReader) throws(WireError) {
-        session = try reader.read()
-        subject = try reader.readCase()
-        key = try reader.readString(limit: Limits.keyBytes)
-        if try reader.readFlag() { base = try reader.readContent() }
-        kept = try Side(reading: &reader)
-        lost = []
-        for _ in 0..<(try reader.readCount(limit: Self.sides)) {
-            lost.append(try Side(reading: &reader))
-        }
-    }
-}
-
-extension Conflict.Side {
-    fileprivate func write(to writer: inout ByteWriter) {
-        writer.write(flag: content != nil)
-        if let content { writer.write(content) }
-        writer.write(author)
-        writer.write(version)
-    }
-
-    @_lifetime(reader: copy reader)
-    fileprivate init(reading reader: inout ByteReader) throws(WireError) {
-        content = try reader.readFlag() ? try reader.readContent() : nil
-        author = try reader.read()
-        version = try reader.readPosition()
+        if hasRevisions { lowestRevision = try reader.readPosition() }
     }
 }

@@ -19,8 +19,13 @@ extension RoomState {
 
     package mutating func stage(_ page: any Page, at position: Position) {
         begin(at: position)
+        // Earlier patches took the staged pages in their order.
+        if !rules.mergesLosslessly, staged.epoch != position.epoch { staged = StagedPages() }
         if let page = page as? ValuePage { staged.add(page, in: position.epoch) }
     }
+
+    /// The pages that a merge entry at this point can name, because every replica has them.
+    var pagesForMerge: [any Page] { staged.pages + pagedValues.lastingPages }
 
     /// Takes over what ``plan(_:)`` made.
     package mutating func merge(_ bytes: [UInt8], buried: [UInt64], at position: Position) {
@@ -79,13 +84,20 @@ extension RoomState {
         where !member.isPresent && buried.contains(member.process.tag) {
             forget(member.process)
         }
-        for item in patch.settled { settle(item.session, item.subject, item.key) }
-        for conflict in patch.conflicts {
-            conflicts.add(conflict, limit: Int(retention.conflicts))
-            events.append(.conflictFound(conflict))
-        }
-        conflicts.countUnlisted(Int(patch.unlisted))
+        takeConflicts(of: patch)
         for index in sessions.indices { assignLead(sessionAt: index, .first) }
+    }
+
+    private mutating func takeConflicts(of patch: RoomPatch) {
+        var list: ConflictList = patch.conflictList ?? conflicts
+        list.remove(patch.settled, paging)
+        guard rules.mergesLosslessly else {
+            conflicts = list
+            return replayFormer(conflicts: patch.conflicts, unlisted: patch.unlisted)
+        }
+        list.add(patch.conflicts, paging)
+        list.unlisted = max(conflicts.unlisted, patch.unlisted)
+        replaceConflicts(with: list)
     }
 
     /// A session of the losing branch, with those of its participants whose processes are known here.
@@ -119,6 +131,9 @@ extension RoomState {
             (sessions[first].kicked + changes.kicked).suffix(Int(retention.kicked))
         )
         take(changes.values, sessionAt: first, at: position)
+        if changes.lowestRevision != .zero {
+            sessions[first].writes.recordArrival(from: changes.lowestRevision, at: position)
+        }
         takeJournal(changes, sessionAt: first, at: position)
         // Who leaves goes first, so that a process is never there twice; the last one waits until
         // somebody has come, or the session would end.
@@ -131,6 +146,14 @@ extension RoomState {
                 replace(old, sessionAt: index)
             }
             join(joining, member, sessionAt: index, at: position)
+        }
+        if rules.mergesLosslessly, let index = sessionIndex(changes.id),
+            sessions[index].outlastsMerges,
+            sessions[index].participants.allSatisfy({ participant in
+                changes.left.contains { $0.participant == participant.id }
+            }), !changes.left.isEmpty
+        {
+            sessions[index].lifetime = .stored
         }
         for leaving in changes.left {
             guard let index = sessionIndex(changes.id),
@@ -205,7 +228,7 @@ extension RoomState {
         sessionAt index: Int,
         at position: Position
     ) {
-        let updates: [ValueTable.Update] = values.map { $0.update(version: position) }
+        let updates: [ValueTable.Update] = values.map { $0.update(at: position) }
         var table: ValueTable = sessions[index].values
         table.apply(updates, paging)
         guard values.count <= SessionLimits.valueEvents else {
@@ -219,28 +242,12 @@ extension RoomState {
             )
         }
     }
-
-    private mutating func settle(
-        _ session: SessionID,
-        _ subject: Conflict.Subject,
-        _ key: String
-    ) {
-        guard conflicts.remove(session, subject, key) != nil else { return }
-        events.append(.conflictSettled(session, subject, key: key))
-    }
-
-    /// Any member has seen the conflict: the memory of it ends.
-    mutating func acknowledge(
-        _ session: SessionID,
-        _ subject: Conflict.Subject,
-        _ key: String
-    ) throws(CommandRefusal) {
-        guard conflicts.conflict(session, subject, key) != nil else { throw .noSuchConflict }
-        settle(session, subject, key)
-    }
 }
 
 extension RoomSession {
+    /// Whether it stays when a merge takes its last participant out, who could not know that it was the last.
+    var outlastsMerges: Bool { slot.isEmpty && lifetime != .endsWhenInitiatorLeaves && hasData }
+
     /// Replaces the participants, and frees the lead and the playback seats of those that are gone.
     mutating func keep(_ remaining: [Participant]) {
         participants = remaining

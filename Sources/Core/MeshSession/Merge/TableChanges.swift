@@ -5,7 +5,7 @@ struct TableChanges: Sendable {
     let session: SessionID
     /// The loser's session that the changes come from.
     let source: SessionID
-    /// The values before the merge, and after it once ``build(budget:_:)`` has finished.
+    /// The values before the merge, and after it once ``build(keeping:budget:_:)`` has finished.
     private(set) var table: ValueTable
     /// What the accepted changes would add to a merge entry.
     private(set) var byteCount: Int = 0
@@ -15,15 +15,21 @@ struct TableChanges: Sendable {
     private var writes: [RoomPatch.Value] = []
     private var removals: [RoomPatch.Value] = []
     private var builtCount: Int = 0
+    private var reuse: PageReuse
 
-    init(of session: RoomSession, from source: SessionID) {
+    init(of session: RoomSession, from source: RoomSession) {
         self.session = session.id
-        self.source = source
+        self.source = source.id
+        reuse = PageReuse(of: source.values)
         table = session.values
         totals = table.totals
     }
 
     var accepted: [RoomPatch.Value] { writes + removals }
+    /// Zero if no write keeps a revision.
+    var lowestRevision: Position {
+        writes.lazy.map(\.version).filter { $0 != .zero }.min() ?? .zero
+    }
 
     /// Takes a change; a removal frees its space at once, so that writes to any key can use it.
     mutating func propose(_ change: RoomPatch.Value, limits: StateLimits, space: inout Int) {
@@ -43,19 +49,24 @@ struct TableChanges: Sendable {
         return (write, accept(write, limits: limits, space: &space))
     }
 
-    /// Applies further changes with pending versions, and returns whether none is left.
-    mutating func build(budget: inout MergeBudget, _ paging: Paging) -> Bool {
+    /// Applies further changes, and returns whether the table is finished; the pages in `known` need no transfer.
+    mutating func build(
+        keeping known: Set<Digest>,
+        budget: inout MergeBudget,
+        _ paging: Paging
+    ) -> Bool {
         let count: Int = writes.count + removals.count
         var updates: [ValueTable.Update] = []
         while builtCount < count, !budget.isSpent {
             let change: RoomPatch.Value =
                 builtCount < writes.count ? writes[builtCount] : removals[builtCount - writes.count]
-            updates.append(change.update(version: .zero))
+            updates.append(change.update(at: .zero))
             budget.spend(bytes: change.content?.byteCount ?? 0)
             builtCount += 1
         }
         table.apply(updates, paging)
         return builtCount == count
+            && reuse.advance(in: &table, keeping: known, budget: &budget, paging)
     }
 
     private mutating func accept(
@@ -63,7 +74,7 @@ struct TableChanges: Sendable {
         limits: StateLimits,
         space: inout Int
     ) -> Bool {
-        let added: ValueTotals = ValueTotals(change.key, change.update(version: .zero).value)
+        let added: ValueTotals = ValueTotals(change.key, change.update(at: .zero).value)
         let next: ValueTotals = totals - table.totals(of: change.key) + added
         guard change.content?.byteCount ?? 0 <= Limits.valueBytes,
             let growth = try? limits.growth(from: totals, to: next, space: space)

@@ -23,10 +23,7 @@ struct SessionPair: Sendable {
 ///
 /// Ephemeral values count as absent.
 struct ValueMerge: Sendable {
-    /// The conflicts that a merge entry can list, and the number of the others.
-    private(set) var conflicts: [Conflict] = []
-    private(set) var unlistedCount: Int = 0
-    private var conflictBytes: Int = 0
+    var conflicts: ConflictChanges
     /// Whether the state at the fork is known.
     private let hasBase: Bool
     private let revisions: RevisionComparison
@@ -42,7 +39,8 @@ struct ValueMerge: Sendable {
     /// The loser's sessions in which a value has lost.
     private var conflicting: Set<SessionID> = []
 
-    init(_ branch: LosingBranch) {
+    init(_ branch: LosingBranch, conflicts: ConflictChanges) {
+        self.conflicts = conflicts
         hasBase = branch.base is RoomState
         revisions = RevisionComparison(history: branch.history)
         repeated = RepeatedChanges(branch.repeated)
@@ -91,7 +89,7 @@ struct ValueMerge: Sendable {
     /// Lists a write that does not fit into the winner's limits.
     mutating func refuse(_ write: RoomPatch.Value, of changes: TableChanges) {
         let kept: StoredValue? = changes.table[write.key]?.lasting
-        list(changes.session, write.key, nil, kept: kept, lost: write.update(version: .zero).value)
+        list(changes.session, write.key, nil, kept: kept, lost: write.update(at: .zero).value)
         record(.conflict, of: write.key, in: changes.source)
     }
 
@@ -103,14 +101,18 @@ struct ValueMerge: Sendable {
         let ours: StoredValue? = pair.ours.values[key]?.lasting
         let old: StoredValue? = pair.base[key]?.lasting
         let isSameSession: Bool = pair.theirs.startedAt == pair.ours.startedAt
-        var decision: Decision?
-        if isSameSession, theirs == nil || theirs != old {
-            decision = decideRepeated(ours: ours, theirs: theirs)
-        }
-        switch decision
-            ?? (hasBase
-                ? decide(slot, old: old, ours: ours, theirs: theirs)
-                : decideWithoutBase(key, in: pair, ours: ours, theirs: theirs))
+        let plain: Decision =
+            if repeated.hasDeleted(slot), ours == nil || theirs == nil {
+                theirs == nil ? .keep(.superseded) : .take(undoesDeletion: false)
+            } else if hasBase {
+                decide(slot, old: old, ours: ours, theirs: theirs)
+            } else {
+                decideWithoutBase(key, in: pair, ours: ours, theirs: theirs)
+            }
+        let mayBeRepeat: Bool =
+            isSameSession && (theirs == nil || !StoredValue.isSameWrite(theirs, old))
+        switch (mayBeRepeat ? decideRepeated(ours: ours, theirs: theirs, plain: plain) : nil)
+            ?? plain
         {
         case .keep(let fate):
             if let fate { record(fate, of: key, in: pair.theirs.id) }
@@ -121,14 +123,15 @@ struct ValueMerge: Sendable {
             return RoomPatch.Value(
                 key: key,
                 content: theirs?.content,
-                author: theirs?.author ?? .zero
+                author: theirs?.author ?? .zero,
+                version: theirs?.version ?? .zero
             )
         case .join(let content):
             record(.joined, of: key, in: pair.theirs.id)
             return content == ours?.content
                 ? nil : RoomPatch.Value(key: key, content: content, author: theirs?.author ?? .zero)
         case .conflict:
-            list(pair.ours.id, key, decision == nil ? old : nil, kept: ours, lost: theirs)
+            list(pair.ours.id, key, old, kept: ours, lost: theirs)
             record(.conflict, of: key, in: pair.theirs.id)
             return nil
         }
@@ -150,19 +153,21 @@ struct ValueMerge: Sendable {
         ours: StoredValue?,
         theirs: StoredValue?
     ) -> Decision {
-        guard theirs != old else { return .keep(nil) }
+        guard !StoredValue.isSameWrite(theirs, old) else { return .keep(nil) }
         // A key that the winner has created and deleted again leaves no trace in its state.
-        if ours == old, ours != nil || !repeated.mayHaveWritten(slot) {
+        if StoredValue.isSameWrite(ours, old), ours != nil || !repeated.mayHaveWritten(slot) {
             return .take(undoesDeletion: false)
         }
         let isSum: Bool =
             if case .counter? = theirs?.content { incremented.contains(slot) } else { false }
         if ours?.content == theirs?.content, !isSum { return .keep(.joined) }
-        if let joined = Self.join(
-            old?.content,
-            ours?.content,
-            repeated.ownPart(of: theirs, in: slot)
-        ) {
+        if !repeated.hasUnknownSums,
+            let joined = Self.join(
+                old?.content,
+                ours?.content,
+                repeated.ownPart(of: theirs, in: slot)
+            )
+        {
             return .join(joined)
         }
         return ours == nil ? .take(undoesDeletion: true) : .conflict
@@ -171,13 +176,22 @@ struct ValueMerge: Sendable {
     /// Decides on a value that one branch has from a write that both have run, or else returns `nil`.
     ///
     /// Whatever the other branch has now came after its own run of that write.
-    private func decideRepeated(ours: StoredValue?, theirs: StoredValue?) -> Decision? {
-        if let theirs, repeated.isOnLoser(theirs) { return .keep(.superseded) }
-        return switch ours.flatMap(repeated.onWinner) {
-        case .certain? where ours?.content != theirs?.content: .take(undoesDeletion: false)
-        case .possible? where theirs == nil: .conflict
-        default: nil
+    private func decideRepeated(
+        ours: StoredValue?,
+        theirs: StoredValue?,
+        plain: Decision
+    ) -> Decision? {
+        let onWinner: RepeatedChanges.Certainty? = ours.flatMap(repeated.onWinner)
+        let onLoser: RepeatedChanges.Certainty? = theirs.flatMap(repeated.onLoser)
+        // Of two runs, the one on the writer's side stays. Its later writes follow that one, should it miss this merge.
+        if onLoser != nil, onWinner == nil || theirs.map(repeated.isWriterOnLoser) == false {
+            // A value that the winner has not touched shows that the write never ran there.
+            if onLoser == .possible, ours != nil, case .take = plain { return nil }
+            return .keep(.superseded)
         }
+        guard onWinner != nil else { return nil }
+        if onWinner == .possible, theirs != nil, case .keep(nil) = plain { return nil }
+        return .take(undoesDeletion: false)
     }
 
     /// Decides on a value when neither branch has kept the state at the fork.
@@ -191,7 +205,9 @@ struct ValueMerge: Sendable {
         // A session that is folded into another one never had that one's values.
         guard theirs != nil || pair.theirs.id == pair.ours.id else { return .keep(nil) }
         // Equal sums can come from different additions.
-        guard ours?.content != theirs?.content || ours != theirs && incremented.contains(slot)
+        guard
+            ours?.content != theirs?.content
+                || !StoredValue.isSameWrite(ours, theirs) && incremented.contains(slot)
         else {
             return .keep(.joined)
         }
@@ -217,20 +233,7 @@ struct ValueMerge: Sendable {
         kept: StoredValue?,
         lost: StoredValue?
     ) {
-        guard conflicts.count < SessionLimits.conflicts, conflictBytes < SessionLimits.conflictBytes
-        else {
-            unlistedCount += 1
-            return
-        }
-        let conflict: Conflict = Conflict(
-            value: key,
-            in: session,
-            base: base,
-            kept: kept,
-            lost: lost
-        )
-        conflicts.append(conflict)
-        conflictBytes += conflict.byteCount
+        conflicts.add(Conflict(value: key, in: session, base: base, kept: kept, lost: lost))
     }
 
     /// Counters and sets that both changed from one state; `nil` if they cannot be joined.
@@ -259,24 +262,5 @@ struct ValueMerge: Sendable {
 
     private static func union(_ left: [[UInt8]], _ right: [[UInt8]]) -> [[UInt8]] {
         (left + right.filter { !left.contains($0) }).sorted { $0.lexicographicallyPrecedes($1) }
-    }
-}
-
-extension Conflict {
-    init(
-        value key: String,
-        in session: SessionID,
-        base: StoredValue?,
-        kept: StoredValue?,
-        lost: StoredValue?
-    ) {
-        self.init(
-            session: session,
-            subject: .value,
-            key: key,
-            base: base?.content,
-            kept: Side(kept),
-            lost: [Side(lost)]
-        )
     }
 }

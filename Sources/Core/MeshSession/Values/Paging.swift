@@ -6,6 +6,7 @@ final class Paging: Sendable {
     let pageBytes: Int
     let mergeStepKeys: Int
     let patchBytes: Int
+    let bulkBytes: Int
     /// The hash that names a page.
     let digest: @Sendable ([UInt8]) -> Digest
 
@@ -13,6 +14,7 @@ final class Paging: Sendable {
         pageBytes = limits.pageBytes
         mergeStepKeys = limits.mergeStepKeys
         patchBytes = limits.patchBytes
+        bulkBytes = limits.bulkBytes
         self.digest = digest
     }
 

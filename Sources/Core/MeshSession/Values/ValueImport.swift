@@ -2,7 +2,7 @@ import MeshWire
 
 /// One command of an import that is too large for ``RoomCommand/edit(_:)``.
 package enum ImportStep: Hashable, Sendable {
-    /// Takes the place of any other import in the room; `isReplacing` deletes all other lasting values.
+    /// Takes the place of any other import into the session; `isReplacing` deletes all other lasting values.
     case begin(isReplacing: Bool)
     /// Parts are numbered from zero, and delete nothing.
     case part(UInt32, [ValueEdit])

@@ -71,6 +71,14 @@ package struct ValueTable: Hashable, Sendable {
         return slices
     }
 
+    /// Returns the keys that follow `last` in order, and decodes no value.
+    func keys(after last: String?) -> some Sequence<String> {
+        let start: ArraySlice<UInt8>? = last.map { ArraySlice($0.utf8) }
+        return directory[directory.index(forKey: start ?? [])...].lazy.flatMap(\.records)
+            .filter { start?.lexicographicallyPrecedes($0.key) ?? true }
+            .map { String(decoding: $0.key, as: UTF8.self) }
+    }
+
     /// Equal tables can be split into different pages.
     package static func == (one: ValueTable, other: ValueTable) -> Bool {
         one.totals == other.totals && ValueDifference(from: one, to: other).isEmpty
@@ -136,6 +144,30 @@ package struct ValueTable: Hashable, Sendable {
             guard page.stamp == .zero, page.page.hasPendingVersions else { continue }
             directory[index] = StampedPage(page: page.page, stamp: position)
         }
+        resolveSinglePage(paging)
+    }
+
+    /// Makes another table's page part of this one, if this one has the same records in pages outside `known`.
+    mutating func reuse(_ page: StampedPage, keeping known: Set<Digest>, _ paging: Paging) {
+        // Small pages would multiply from merge to merge.
+        guard !directory.isEmpty, page.page.bytes.count >= paging.pageBytes / 4 else { return }
+        let first: ArraySlice<UInt8> = page.page.key(at: 0)
+        let last: Int = directory.index(forKey: page.page.key(at: page.page.count - 1))
+        let range: Range<Int> = directory.index(forKey: first)..<last + 1
+        guard range.count <= page.page.count + 1, !directory[last].isSame(as: page),
+            directory[range].contains(where: { !known.contains($0.page.digest) })
+        else { return }
+        let records: [ValueRecord] = directory[range].flatMap(\.records)
+        let start: Int = records.partitionPoint { !$0.key.lexicographicallyPrecedes(first) }
+        let same: ArraySlice<ValueRecord> = records[start...].prefix(page.page.count)
+        guard same.elementsEqual(page.records, by: { $0.isSame(as: $1) }) else { return }
+        func pages(of part: ArraySlice<ValueRecord>) -> [StampedPage] {
+            paging.pages(of: Array(part)).map { StampedPage(page: $0) }
+        }
+        directory.replace(
+            range,
+            with: pages(of: records[..<start]) + [page] + pages(of: records[same.endIndex...])
+        )
         resolveSinglePage(paging)
     }
 

@@ -1,10 +1,10 @@
 package import MeshSession
 
-/// Checks that the room lists or counts each value that a merge reported as a conflict.
+/// Checks that the room lists each value that a merge reported as a conflict.
 ///
 /// Requires a workload that writes distinct values and acknowledges no conflict.
 package struct ListedConflicts: Sendable {
-    package static let invariant: String = "a value that loses a merge is listed or counted"
+    package static let invariant: String = "a value that loses a merge is listed"
 
     private var reported: [Life: Set<ValueContent>] = [:]
 
@@ -19,7 +19,7 @@ package struct ListedConflicts: Sendable {
     package func finish(_ list: ConflictList, at life: Life) throws(Violation) {
         let listed: [ValueContent] = list.conflicts.flatMap(\.lost).compactMap(\.content)
         let missing: Int = reported[life, default: []].subtracting(listed).count
-        guard missing > list.unlisted else { return }
-        throw Violation(Self.invariant, "\(life) lacks \(missing) and counts \(list.unlisted)")
+        guard missing > 0 else { return }
+        throw Violation(Self.invariant, "\(life) lacks \(missing)")
     }
 }

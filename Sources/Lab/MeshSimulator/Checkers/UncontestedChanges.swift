@@ -69,17 +69,15 @@ struct UncontestedChanges {
     /// Compares the changes with the surviving values.
     ///
     /// A listed conflict excuses a wrong value, unless the key is an initial one and `isExact` says that
-    /// the room had the means to remember every absence. If `hasUnlisted`, the list has overflowed, and a
-    /// conflict may only have been counted.
+    /// the room had the means to remember every absence.
     func finish(
         _ values: ValueTable,
         isExact: Bool,
-        hasUnlisted: Bool,
         isAlive: (Life) -> Bool
     ) throws(Violation) {
         for (key, change) in changes.sorted(by: { $0.key < $1.key })
         where values[key]?.content != change.content && change.holders.contains(where: isAlive) {
-            let isListed: Bool = conflicted.contains(key) || hasUnlisted
+            let isListed: Bool = conflicted.contains(key)
             if discarded.contains(key) || isListed && !(isExact && initial.contains(key)) {
                 continue
             }

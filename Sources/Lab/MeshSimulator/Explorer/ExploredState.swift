@@ -311,7 +311,7 @@ struct ExploredState {
         while !output.writes.isEmpty {
             let write: StorageWrite = output.writes.removeFirst()
             disks[index].apply(write)
-            node.holder.consensus.finishWrite(write.id, isStored: true, now: node.now)
+            node.holder.consensus.finishWrite(write.id, .stored, now: node.now)
             _ = node.holder.consensus.poll(into: &output)
         }
         let misacknowledged = output.messages.lazy

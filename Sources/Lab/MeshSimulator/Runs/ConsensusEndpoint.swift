@@ -159,8 +159,8 @@ struct ConsensusEndpoint: ~Copyable {
         events: inout [ConsensusProcess.Event]
     ) -> Instant? {
         clock = now
-        while let (id, isStored) = disk?.finish(now: now) {
-            consensus.finishWrite(id, isStored: isStored, now: now)
+        while let (id, outcome) = disk?.finish(now: now) {
+            consensus.finishWrite(id, outcome, now: now)
         }
         drain(now)
         // A follower that has become a leader must not wait out its longer interval.

@@ -113,9 +113,9 @@ package final class EngineProcess: MeshProcess {
     ) -> Instant? {
         var deadline: Instant?
         var commands: [Command] = []
-        while let (id, isStored) = disk?.finish(now: now) {
+        while let (id, outcome) = disk?.finish(now: now) {
             hangs.noteEnd(ofWrite: id)
-            commands.append(.stored(id, isStored: isStored))
+            commands.append(.stored(id, outcome))
         }
         repeat {
             for command in commands { handle(command: command, now: now) }

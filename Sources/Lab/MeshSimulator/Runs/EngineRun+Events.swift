@@ -186,10 +186,23 @@ extension EngineRun {
             noteResolution(conflict, life)
         case .valueChanged(_, let key, let stored, _):
             try note(stored)
+            noteMerged(stored, key: key, life)
             try checkImport(of: key, life)
         case .valuesReplaced(_, let old, let new):
-            for change in ValueDifference(from: old, to: new) { try note(change.new) }
+            for change in ValueDifference(from: old, to: new) {
+                try note(change.new)
+                noteMerged(change.new, key: change.key, life)
+            }
         }
+    }
+
+    /// Records a value that a merge has just taken over; its revision is that of the losing branch.
+    private func noteMerged(_ stored: StoredValue?, key: String, _ life: Life) {
+        guard let stored, let (position, time) = lastMerges[life], time == world.time,
+            stored.version < position, case .bytes(let bytes) = stored.content,
+            let number = Self.number(bytes)
+        else { return }
+        history.assign(number, to: Self.register(key), at: position)
     }
 
     /// Records that a merge may install the value that won a conflict in an earlier merge.

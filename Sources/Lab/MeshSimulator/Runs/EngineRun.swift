@@ -276,10 +276,7 @@ package final class EngineRun: SimulationRun<EngineProcess> {
         try registers.finish(isAlive: isAlive)
         // A disk that lost writes may be older than what the others remember of it.
         let isExact: Bool = swarm.retention.absences >= swarm.nodes && !cluster.hasRolledBack
-        let list: ConflictList = survivor.room?.conflicts ?? ConflictList()
-        let hasUnlisted: Bool =
-            list.conflicts.count >= swarm.retention.conflicts && list.unlisted > 0
-        try changes.finish(values, isExact: isExact, hasUnlisted: hasUnlisted, isAlive: isAlive)
+        try changes.finish(values, isExact: isExact, isAlive: isAlive)
         if isExact, let journal = survivor.room?.session(session)?.journal {
             try changes.finish(journal, isAlive: isAlive)
         }

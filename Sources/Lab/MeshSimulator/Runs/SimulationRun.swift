@@ -475,13 +475,15 @@ package class SimulationRun<Process: MeshProcess> {
         try finals.answer(request, at: position, isCommitted: isCommitted)
     }
 
-    /// Covers a process that forms a view alone and leaves in one step, so that it is never observed.
+    /// Covers a process that forms a view alone, and leaves it in the same step, so that it is never observed.
     func noteSoleView(_ epoch: Epoch, of life: Life) {
+        if world.nodes[life.node].process?.marks?.view != epoch {
+            holders.noteSoleMember(of: epoch)
+        }
         guard world.nodes[life.node].process?.marks == nil, life.node < lastMarks.count,
             let head = lastMarks[life.node]?.marks.head
         else { return }
         history.branches.note(epoch, after: head)
-        holders.noteSoleMember(of: epoch)
     }
 
     /// A write took effect; answers who holds it. `isStored` if the writer's view has disks.
@@ -514,7 +516,7 @@ package class SimulationRun<Process: MeshProcess> {
     /// A branch was merged: what its commands lost is said, and only that may be missing at the end.
     func note(_ report: MergeReport) {
         ancestry.record(mergeAt: report.position, of: report.head)
-        if !report.isComplete {
+        if !report.isComplete || report.omitsCommands {
             // Its log was compacted: the states were merged and nobody can tell of single commands.
             let isBrought: (Position) -> Bool = ancestry.entriesBrought(
                 byMergeAt: report.position,

@@ -25,13 +25,14 @@ extension Swarm {
         limits.snapshotSpacing = parts.pick([1, 4000, limits.snapshotSpacing])
         limits.mergeStepKeys = parts.pick([1, 4, limits.mergeStepKeys])
         limits.patchBytes = parts.pick([1, 200, limits.patchBytes])
+        limits.bulkBytes = parts.pick([1, 1000, limits.bulkBytes])
         return limits
     }
 
     /// The limits that fewer runs lower, each with its small values.
     private static var rareLimits: [(WritableKeyPath<RetentionLimits, Int>, [Int])] {
         [
-            (\.absentOrigins, [1, 2]), (\.absentMembers, [1, 2]), (\.conflicts, [1, 4]),
+            (\.absentOrigins, [1, 2]), (\.absentMembers, [1, 2]),
             (\.kicked, [1]), (\.logEntries, [1, 3]), (\.recentEntries, [1, 4, 16]),
             (\.certificates, [10, 14]), (\.departures, [1, 2]), (\.temporaryKeys, [1]),
             (\.departedSenders, [1, 2]), (\.droppedParticipants, [1, 2]),

@@ -50,10 +50,12 @@ package final class SimulatedDisk {
     }
 
     /// Finishes the oldest write if it is due.
-    func finish(now: Instant) -> (id: UInt64, isStored: Bool)? {
+    func finish(now: Instant) -> (id: UInt64, outcome: StorageWrite.Outcome)? {
         guard let first = pending.first, first.due <= now else { return nil }
         apply(pending.removeFirst())
-        return (first.write.id, !isFull)
+        // A real disk does not always tell why a write has failed.
+        let failure: StorageWrite.Outcome = first.write.id % 3 == 0 ? .failed : .rolledBack
+        return (first.write.id, isFull ? failure : .stored)
     }
 
     /// Ends the writes in flight; the oldest reaches the disk in one case of four.
