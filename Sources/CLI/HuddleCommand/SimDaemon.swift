@@ -8,11 +8,16 @@ import MeshWire
 
 /// `huddle sim` with whole daemons; a process has one virtual clock, so its seeds run one after another.
 enum SimDaemon {
-    enum Layer: String { case daemon, office, apps }
+    enum Layer: String { case daemon, office, apps, merges }
 
     @MainActor
     static func run(_ layer: Layer, _ options: SimOptions) async throws(Failure) -> Int32 {
-        let sizes: ClosedRange<Int> = layer == .apps ? AppsRun.nodeCounts : DaemonRun.nodeCounts
+        let sizes: ClosedRange<Int> =
+            switch layer {
+            case .apps: AppsRun.nodeCounts
+            case .merges: MergesRun.nodeCounts
+            case .daemon, .office: DaemonRun.nodeCounts
+            }
         guard options.nodes.map(sizes.contains) != false,
             options.scenarios.isEmpty, options.script == nil, !options.explores,
             !options.showsFigures
@@ -66,6 +71,13 @@ enum SimDaemon {
             )
             .run(trace: trace)
         case .office: return try await OfficeRun(seed: seed, policy: policy).run(trace: trace)
+        case .merges:
+            return try await MergesRun(
+                seed: seed,
+                nodes: options.nodes,
+                duration: options.time,
+                policy: policy
+            ).run(trace: trace)
         case .apps:
             return try await AppsRun(
                 seed: seed,

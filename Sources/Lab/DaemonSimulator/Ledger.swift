@@ -15,6 +15,7 @@ final class Ledger {
         case expiry = "a temporary member expires"
         case finality = "the answer to a write or a read is final"
         case progress = "applications work between faults and after them"
+        case merges = "a merge loses nothing that was acknowledged"
     }
 
     var random: SeededGenerator
