@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any
 
 from concurrent_writes import Client, write_rate
-from large_state import FULL_KEYS, fill, size
+from large_state import FULL_KEYS, fill, merges, size
 from servers import FAILURES, VALUE, Node, Server, etcd_cluster, leader_of, retry, room
 
 
@@ -198,5 +198,5 @@ def flood() -> bool:
 if __name__ == "__main__":
     parts: dict[str, Callable[..., bool]] = {
         "kills": kills, "etcd": etcd, "writes": writes, "compare": compare, "size": size, "scale": scale,
-        "flood": flood}
+        "merges": merges, "flood": flood}
     sys.exit(0 if parts[sys.argv[1]](*sys.argv[2:]) else 1)

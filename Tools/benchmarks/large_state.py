@@ -11,6 +11,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
+from pathlib import Path
 
 from concurrent_writes import write_rate
 from servers import VALUE, Node, etcd_cluster, leader_of, resident_mebibytes, retry, room
@@ -157,3 +158,27 @@ def size() -> bool:
     baseline = etcd_memory()
     print(f"resident memory: {memory:.0f} MiB, etcd {baseline:.0f} MiB, ratio {memory / baseline:.2f}")
     return holds and ratio >= 0.8 and memory <= 2 * baseline
+
+
+def private_mebibytes(node: Node) -> float:
+    assert node.process
+    status = Path(f"/proc/{node.process.pid}/status").read_text()
+    return int(status.split("RssAnon:")[1].split()[0]) / 1024
+
+
+def merges() -> bool:
+    """Splits and merges a room with a full session 50 times, and rewrites every value during each split."""
+    memory: list[float] = []
+    with room(3) as nodes:
+        fill(nodes[0], FULL_KEYS - 1)
+        for number in range(50):
+            nodes[2].ask("fault.set", partition=["n0", "n1"])
+            retry(lambda: [node.room()["viewSize"] for node in nodes] == [2, 2, 1])
+            prepare_import(nodes[0], FULL_KEYS - 1, f"{number:02}".ljust(len(VALUE), "w"))()
+            nodes[2].ask("values.set", key=key(number), value="offline", mergeable=True)
+            nodes[2].ask("fault.clear")
+            retry(lambda: agree(nodes))
+            memory.append(max(map(private_mebibytes, nodes)))
+    print(f"private memory of the largest node: {memory[0]:.0f} MiB after the first merge,"
+          f" {memory[-1]:.0f} MiB after the 50th, at most {max(memory):.0f} MiB")
+    return memory[-1] <= 2 * memory[0]
