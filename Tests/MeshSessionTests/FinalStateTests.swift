@@ -65,6 +65,38 @@ extension Bench {
         #expect(bytes(try split.merge().room, "seat") == .bytes([1]))
     }
 
+    @Test(
+        "a mergeable write survives a final one of its key that only the loser has applied",
+        arguments: [true, false],
+        [RoomCommand.put(key: "note", value: [9]), .delete(key: "note", expected: .anything)]
+    )
+    func overwritten(knowsBase: Bool, final: RoomCommand) throws {
+        var split = MergeTests.Split()
+        split.knowsBase = knowsBase
+        var saved = split.loser.finalRecord(.put(key: "note", value: [3]))
+        saved.requiresPrimary = false
+        split.abandoned = [split.loser.finalRecord(final)]
+        for record in [saved] + split.abandoned { split.loser.apply(record) }
+        #expect(bytes(try split.merge([saved]).room, "note") == .bytes([3]))
+    }
+
+    @Test(
+        "of the additions that only the loser has applied, the mergeable ones count",
+        arguments: [true, false],
+        [true, false]
+    )
+    func additions(knowsBase: Bool, isFinalLast: Bool) throws {
+        var split = MergeTests.Split()
+        split.knowsBase = knowsBase
+        var counted = split.loser.finalRecord(.add(key: "visits", amount: 3))
+        counted.requiresPrimary = false
+        split.abandoned = [split.loser.finalRecord(.add(key: "visits", amount: 100))]
+        for record in isFinalLast ? [counted] + split.abandoned : split.abandoned + [counted] {
+            split.loser.apply(record)
+        }
+        #expect(bytes(try split.merge([counted]).room, "visits") == .counter(3))
+    }
+
     @Test("a value that the primary side has deleted does not return, even if the fork is unknown")
     func noRevival() throws {
         var split = MergeTests.Split { $0.applyFinal(.put(key: "job", value: [1])) }

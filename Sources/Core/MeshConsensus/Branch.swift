@@ -165,12 +165,23 @@ struct BranchMerger {
         let all: [MergedCommand] = newestFirst.reversed().filter {
             positions.insert($0.position).inserted
         }
+        let kept: Int = countFitting(all.reversed())
+        // The winner needs the commands that were in flight at the split to undo the final ones among them.
+        let first: ArraySlice<MergedCommand> = all.dropLast(kept).prefix {
+            $0.position.epoch == all[0].position.epoch
+        }
+        let needed: Int = first.lastIndex(where: \.command.requiresPrimary).map { $0 + 1 } ?? 0
+        let inFlight: [MergedCommand] = Array(all.prefix(countFitting(all.prefix(needed))))
+        return (inFlight + all.suffix(kept), isWhole && kept == all.count)
+    }
+
+    /// Returns how many of the first commands are within the bound of a branch.
+    private func countFitting(_ commands: some Collection<MergedCommand>) -> Int {
         var bytes: Int = 0
-        let kept: Int = all.suffix(source.retention.mergedCommands).reversed().prefix {
+        return commands.prefix(source.retention.mergedCommands).prefix {
             bytes += $0.command.byteCount
             return bytes <= Self.handedCommandBytes
         }.count
-        return (all.suffix(kept), isWhole && kept == all.count)
     }
 
     /// The loser takes no writes while these travel.

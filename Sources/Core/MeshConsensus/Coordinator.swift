@@ -273,7 +273,7 @@ struct Coordinator: Sendable {
         let nextTick: Instant = lastTick + Timeout.tick
         let isChanging: Bool =
             context.isLeading && (!context.log.isViewCommitted || membership.hasRequests)
-        // The log stands still while a merge is planned.
+        // No entry is appended while a merge is planned.
         if election.isPlanning { return lastTick + Timeout.shortestTick }
         if election.isRunning || departure != nil || isChanging { return nextTick }
         var next: Instant = min(max(viewDeadline, nextTick), merges.rehearsalDeadline(context))

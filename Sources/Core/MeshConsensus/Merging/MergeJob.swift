@@ -1,6 +1,6 @@
 import MeshWire
 
-/// Works out a merge entry in bounded steps, while the winner's log stands still.
+/// Works out a merge entry in bounded steps, while the winner appends no entries.
 struct MergeJob: Sendable {
     /// The most pages that one step turns into entries.
     private static let pagesPerStep: Int = 256

@@ -1,6 +1,6 @@
 import MeshWire
 
-/// Cuts a merged table where one of its sources is cut, so that whoever has the source has those pages already.
+/// Cuts a merged table where one of its sources is cut, so that a replica with the source already has those pages.
 struct PageReuse: Sendable {
     private let pages: PageDirectory
     private var next: Int = 0

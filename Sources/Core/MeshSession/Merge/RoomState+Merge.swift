@@ -14,7 +14,7 @@ extension RoomState {
             let outcomes = branch.commands.map { _ in MergeOutcome.superseded }
             return MergePlan(outcomes: outcomes, patch: [])
         }
-        return RoomMerge(branch, ours: self, theirs: theirs)
+        return RoomMerge(branch, ours: self, theirs: AbandonedWrites(branch).undone(in: theirs))
     }
 
     package mutating func stage(_ page: any Page, at position: Position) {
