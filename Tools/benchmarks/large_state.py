@@ -168,7 +168,7 @@ def private_mebibytes(node: Node) -> float:
 
 def merges() -> bool:
     """Splits and merges a room with a full session 50 times, and rewrites every value during each split."""
-    memory: list[float] = []
+    memory: list[list[float]] = []
     with room(3) as nodes:
         fill(nodes[0], FULL_KEYS - 1)
         for number in range(50):
@@ -178,7 +178,8 @@ def merges() -> bool:
             nodes[2].ask("values.set", key=key(number), value="offline", mergeable=True)
             nodes[2].ask("fault.clear")
             retry(lambda: agree(nodes))
-            memory.append(max(map(private_mebibytes, nodes)))
-    print(f"private memory of the largest node: {memory[0]:.0f} MiB after the first merge,"
-          f" {memory[-1]:.0f} MiB after the 50th, at most {max(memory):.0f} MiB")
-    return memory[-1] <= 2 * memory[0]
+            memory.append([private_mebibytes(node) for node in nodes])
+    for index, series in enumerate(zip(*memory, strict=True)):
+        print(f"private memory of n{index}: {series[0]:.0f} MiB after the first merge,"
+              f" {series[-1]:.0f} MiB after the 50th, at most {max(series):.0f} MiB")
+    return all(last <= 2 * first for first, last in zip(memory[0], memory[-1], strict=True))

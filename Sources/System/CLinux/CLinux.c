@@ -134,6 +134,8 @@ uint64_t linux_heap_bytes(void) {
     return info.uordblks + info.hblkhd;
 }
 
+void linux_trim_heap(void) { malloc_trim(0); }
+
 void linux_map_above(int byte_count) { mallopt(M_MMAP_THRESHOLD, byte_count); }
 
 // MARK: epoll, eventfd, timerfd

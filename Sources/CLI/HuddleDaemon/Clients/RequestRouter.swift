@@ -198,6 +198,8 @@ actor RequestRouter: LoopActor {
                 limit: limit ?? .max
             )
         case .importValues(let part, let session, let replace, let more, let mergeable, let fence):
+            // This runs after the batch is released.
+            defer { values.importQuota.trimHeap() }
             guard let batch = try collect(part, fence: fence, isLast: more != true) else { break }
             return try await values.apply(
                 batch,

@@ -1,4 +1,5 @@
 import Huddle
+import MeshNet
 import MeshWire
 import Synchronization
 
@@ -11,7 +12,11 @@ final class ImportQuota: Sendable {
 
         init(of quota: ImportQuota) { self.quota = quota }
 
-        deinit { quota.used.subtract(byteCount.load(ordering: .relaxed), ordering: .relaxed) }
+        deinit {
+            let count: Int = byteCount.load(ordering: .relaxed)
+            quota.used.subtract(count, ordering: .relaxed)
+            quota.released.add(count, ordering: .relaxed)
+        }
 
         /// Adds to the share, and returns whether all imports are still within the quota.
         func grow(by count: Int) -> Bool {
@@ -22,7 +27,21 @@ final class ImportQuota: Sendable {
 
     private static let limit: Int = 2 * Values.Usage.largest.byteLimit
 
+    /// Trimming takes milliseconds, which is worth it only for so many bytes.
+    private static let trimThreshold: Int = 4 << 20
+
     private let used: Atomic<Int> = Atomic(0)
+    /// The bytes of the imports that have ended since the last trim.
+    private let released: Atomic<Int> = Atomic(0)
+
+    /// Gives back the memory of large imports that have ended.
+    ///
+    /// An import's buffers lie between the pages that it stores, so they would otherwise stay resident.
+    func trimHeap() {
+        guard released.load(ordering: .relaxed) >= Self.trimThreshold else { return }
+        released.store(0, ordering: .relaxed)
+        ProcessMemory.trim()
+    }
 }
 
 /// The values of an import, which may take several requests because a line is short.

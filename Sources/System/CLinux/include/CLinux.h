@@ -74,6 +74,8 @@ int linux_kill(int process, int signal);
 uint64_t linux_heap_bytes(void);
 /// From now on each piece of memory of so many bytes or more is a mapping of its own (M_MMAP_THRESHOLD).
 void linux_map_above(int byte_count);
+/// Returns the free pages of the heap to the kernel (malloc_trim).
+void linux_trim_heap(void);
 
 // MARK: epoll, eventfd, timerfd
 
