@@ -4,10 +4,17 @@ import Testing
 
 @Suite("Unknown fields of requests")
 struct RequestTableTests {
-    private func decode(_ operation: String, with field: String) throws(ControlFailure) -> [String]
-    {
-        let request: JSON = ["op": .string(operation), "key": "k", "value": "v", field: "x"]
-        return try RequestTable.decode(request, line: [], payloads: []).tag.warnings
+    private func decode(
+        _ operation: String,
+        with field: String,
+        _ value: JSON = "x"
+    ) throws(ControlFailure) {
+        let own: [JSON.Member] =
+            operation == "values.set" ? [.init("key", "k"), .init("value", "v")] : []
+        let request = JSON.object(
+            [JSON.Member("op", .string(operation)), JSON.Member(field, value)] + own
+        )
+        _ = try RequestTable.decode(request, line: [], payloads: [])
     }
 
     @Test(
@@ -31,14 +38,39 @@ struct RequestTableTests {
     )
     func condition(operation: String, field: String) {
         let failure = #expect(throws: ControlFailure.self) { try decode(operation, with: field) }
-        #expect(failure?.message.contains("without that condition") == true)
+        #expect(failure?.hint?.contains("have conditions") == true)
     }
 
-    @Test("any other gets a warning", arguments: ["comment", "values", "iface", "ke", ""])
-    func warning(field: String) throws {
-        #expect(
-            try decode("values.set", with: field)
-                == ["'values.set' has no field '\(field)', so it was ignored"]
-        )
+    @Test(
+        "the word of another system leads to the right one",
+        arguments: [
+            ("messages.publish", "recipients", "to"), ("fault.set", "for", "duration"),
+            ("fault.set", "seconds", "duration"), ("invite.open", "expires", "seconds"),
+        ]
+    )
+    func synonym(operation: String, field: String, meant: String) {
+        let failure = #expect(throws: ControlFailure.self) { try decode(operation, with: field) }
+        #expect(failure?.hint == "did you mean '\(meant)'?")
+    }
+
+    @Test(
+        "any other is refused with the list of fields, whatever its value",
+        arguments: ["comment", "values", "iface", ""],
+        ["x", JSON.null]
+    )
+    func other(field: String, value: JSON) {
+        let failure = #expect(throws: ControlFailure.self) {
+            try decode("values.set", with: field, value)
+        }
+        #expect(failure?.message == "'values.set' has no field '\(field)'")
+        #expect(failure?.hint?.hasPrefix("its fields are key, value, ") == true)
+    }
+
+    @Test("a condition that is null is refused", arguments: ["ifRevision", "expect"])
+    func nullCondition(field: String) {
+        let failure = #expect(throws: ControlFailure.self) {
+            try decode("values.set", with: field, .null)
+        }
+        #expect(failure?.hint?.contains("ifAbsent") == true)
     }
 }

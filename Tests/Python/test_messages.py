@@ -207,13 +207,14 @@ def test_a_session_that_both_sides_of_a_partition_start(mesh, side):
         assert inbox.receive(60).text == "again"
 
 
-def test_a_subscriber_counts_the_gap_when_its_publisher_crashes(mesh):
+def test_a_subscriber_counts_the_gap_when_its_publisher_crashes(mesh, caplog):
     ada, bob = mesh.start("ada", "bob")
     with bob.subscribe("c") as inbox:
         ada.publish("c", "first")
         assert inbox.receive(60).text == "first" and inbox.gaps == 0
         ada.restart()
         mesh.wait_until(lambda: pytest.raises(huddle.Timeout, inbox.receive, 0) and inbox.gaps, timeout=60)
+    assert "the subscription to 'c' may have missed messages" in caplog.text
 
 
 def test_a_number_is_no_payload(mesh):

@@ -28,6 +28,7 @@ package actor ControlServer: LoopActor {
 
     package nonisolated let daemon: Daemon
     package nonisolated let loop: EventLoop
+    private let path: @Sendable () -> String
     private var listener: UnixListener
     private var registration: LoopRegistration?
     private var connections: [Int: ControlConnection] = [:]
@@ -39,15 +40,16 @@ package actor ControlServer: LoopActor {
     /// Whether any client has ever connected.
     package var hasHadClient: Bool { lastConnection > 0 }
 
-    /// Listens at `path`.
+    /// Listens at `path`, which it evaluates again if the socket is deleted, as at a logout.
     package init(
         node: Node,
-        path: String,
+        path: @autoclosure @escaping @Sendable () -> String,
         configuration: Daemon.Configuration
     ) throws(ControlFailure) {
         (daemon, loop) = (Daemon(node: node, configuration: configuration), node.loop)
+        self.path = path
         do {
-            listener = try UnixListener(path: path, group: configuration.group)
+            listener = try UnixListener(path: path(), group: configuration.group)
         } catch {
             let exit: Int32 = error.isAboutFiles ? 2 : 1
             throw ControlFailure("controlSocket", error.description, exit: exit)
@@ -81,7 +83,7 @@ package actor ControlServer: LoopActor {
     /// Creates the socket again if its file has been deleted.
     private func restoreSocket() {
         guard let old = registration, !listener.isReachable,
-            let new = try? UnixListener(path: listener.path, group: listener.group)
+            let new = try? UnixListener(path: path(), group: listener.group)
         else { return }
         loop.remove(old)
         listener = new
@@ -116,7 +118,7 @@ package actor ControlServer: LoopActor {
             self.loop.execute { self.assumeIsolated { $0.use(id) { $0.didEncode(bytes) } } }
         }
         guard let displaced = quota.add(id) else { return }
-        connections[displaced]?.send(.failure(RequestTag(id: .none, warnings: []), quota.refusal))
+        connections[displaced]?.send(.failure(RequestTag(id: .none), quota.refusal))
         close(displaced)
     }
 

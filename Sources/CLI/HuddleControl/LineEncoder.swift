@@ -15,21 +15,12 @@ struct LineEncoder {
         ])
         var bytes: [UInt8] = members.encoded
         bytes.removeLast()
-        return OutputPiece(bytes + end(warnings: tag.warnings, id: tag.id))
+        return OutputPiece(bytes + end(id: tag.id))
     }
 
     static func response(_ body: ClientOutput.Body?, to tag: RequestTag) -> OutputPiece {
         piece(for: body, retaining: tag.id) {
-            var body: ClientOutput.Body? = body
-            var warnings: [String] = tag.warnings
-            if !warnings.isEmpty, let json = body.map({ JSON(encoding: $0) }),
-                let own = json["warnings"]
-            {
-                warnings = (own.elements ?? []).compactMap(\.text) + warnings
-                body = JSON.object((json.members ?? []).filter { $0.key != "warnings" })
-            }
-            return Array(#"{"ok":true"#.utf8) + members(of: body)
-                + end(warnings: warnings, id: tag.id)
+            Array(#"{"ok":true"#.utf8) + members(of: body) + end(id: tag.id)
         }
     }
 
@@ -38,7 +29,7 @@ struct LineEncoder {
         let state: String = values.isOutdated ? #""isOutdated":true,"# : ""
         return [OutputPiece(Array(#"{"ok":true,\#(state)"values":["#.utf8))]
             + elements(of: values.listing)
-            + [OutputPiece("]".utf8 + end(warnings: tag.warnings, id: tag.id))]
+            + [OutputPiece("]".utf8 + end(id: tag.id))]
     }
 
     /// Returns the response to `values.export`, in pieces like a listing.
@@ -54,7 +45,7 @@ struct LineEncoder {
             }
             pieces.append(OutputPiece(Array("]}".utf8)))
         }
-        return pieces + [OutputPiece("]".utf8 + end(warnings: tag.warnings, id: tag.id))]
+        return pieces + [OutputPiece("]".utf8 + end(id: tag.id))]
     }
 
     /// Returns the values with commas between them.
@@ -85,7 +76,7 @@ struct LineEncoder {
     mutating func reply(_ message: Message, to tag: RequestTag) -> OutputPiece {
         var bytes: [UInt8] = Array(#"{"ok":true,"#.utf8) + members(naming: message.sender)
         bytes += String(message.payload.count).utf8
-        bytes += Self.end(warnings: tag.warnings, id: tag.id)
+        bytes += Self.end(id: tag.id)
         bytes += message.payload
         bytes.append(UInt8(ascii: "\n"))
         return OutputPiece(bytes)
@@ -152,10 +143,7 @@ struct LineEncoder {
         )
     }
 
-    private static func end(warnings: [String] = [], id: JSON? = .none) -> [UInt8] {
-        var text: String =
-            warnings.isEmpty ? "" : #","warnings":\#(JSON.array(warnings.map(JSON.string)))"#
-        if let id { text += #","id":"# + id.description }
-        return Array((text + "}\n").utf8)
+    private static func end(id: JSON? = .none) -> [UInt8] {
+        Array(((id.map { #","id":"# + $0.description } ?? "") + "}\n").utf8)
     }
 }

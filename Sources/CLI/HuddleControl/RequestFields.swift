@@ -13,18 +13,14 @@ struct RequestFields {
 
     init(_ json: JSON) { (self.json, operation) = (json, json["op"]?.text ?? "") }
 
-    /// Throws the first fault, and returns warnings about the members that nobody has asked for.
-    func finish() throws(ControlFailure) -> [String] {
-        var warnings: [String] = []
+    /// Throws for a member that nobody has asked for, or else the first fault.
+    func finish() throws(ControlFailure) {
         for member in json.members ?? []
-        where !known.contains(member.key) && member.key != "op" && member.key != "id"
-            && member.value != .null
-        {
-            let field: UnknownField = UnknownField(name: member.key, operation: operation)
-            warnings.append(try field.warning(unused: known.filter { json[$0] ?? .null == .null }))
+        where !known.contains(member.key) && member.key != "op" && member.key != "id" {
+            throw UnknownField(name: member.key, operation: operation)
+                .failure(known: known, unused: known.filter { json[$0] ?? .null == .null })
         }
         if let failure { throw failure }
-        return Array(warnings.prefix(8))
     }
 
     mutating func fail(_ failure: ControlFailure) { self.failure = self.failure ?? failure }
@@ -49,6 +45,16 @@ struct RequestFields {
     }
 
     mutating func text(_ key: String) -> String? { value(key, "a string", \.text) }
+
+    /// Reads the text of a condition, for which `null` is a mistake and not the absence of one.
+    mutating func condition(_ key: String) -> String? {
+        if json[key] == .some(.null) {
+            let message: String = "'\(key)' of '\(operation)' is null, which is no condition"
+            let hint: String = "use 'ifAbsent' for a key that must not exist, or omit the field"
+            fail(ControlFailure("request", message, hint: hint, exit: 2))
+        }
+        return text(key)
+    }
 
     mutating func flag(_ key: String) -> Bool? { value(key, "true or false", \.flag) }
 

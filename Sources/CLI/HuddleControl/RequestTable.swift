@@ -17,7 +17,7 @@ package enum RequestTable {
             let name: String = fields.operation
             throw .request(name.isEmpty ? "the request has no 'op'" : "unknown op '\(name)'")
         }
-        let warnings: [String] = try fields.finish()
+        try fields.finish()
         if case .other(.startActivity(let activity, let title, _)) = body {
             // An activity must not repeat a key, and its payload may be `null`.
             guard let strict = try? JSON(parsing: line, uniqueKeys: true) else {
@@ -29,7 +29,7 @@ package enum RequestTable {
         }
         return ClientRequest(
             body,
-            tag: RequestTag(id: json["id"], warnings: warnings),
+            tag: RequestTag(id: json["id"]),
             byteCount: payloads.reduce(line.count) { $0 + $1.count + 64 }
         )
     }
@@ -218,8 +218,8 @@ package enum RequestTable {
                 value: fields.required("value"),
                 session: fields.text("session"),
                 ifAbsent: fields.flag("ifAbsent"),
-                expect: fields.text("expect"),
-                ifRevision: fields.text("ifRevision"),
+                expect: fields.condition("expect"),
+                ifRevision: fields.condition("ifRevision"),
                 encoding: fields.text("encoding"),
                 ephemeral: fields.flag("ephemeral"),
                 mergeable: fields.flag("mergeable"),
@@ -230,8 +230,8 @@ package enum RequestTable {
                 key: fields.required("key"),
                 session: fields.text("session"),
                 ifAbsent: fields.flag("ifAbsent"),
-                expect: fields.text("expect"),
-                ifRevision: fields.text("ifRevision"),
+                expect: fields.condition("expect"),
+                ifRevision: fields.condition("ifRevision"),
                 mergeable: fields.flag("mergeable"),
                 fence: fields.text("fence")
             )

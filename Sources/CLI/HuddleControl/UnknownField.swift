@@ -2,39 +2,42 @@ import Huddle
 
 /// A member of a request that its operation does not have.
 ///
-/// Ignoring a misspelt field, or a condition, would do something else than the client has asked for.
+/// It is refused, because ignoring it would do something else than the client has asked for.
 struct UnknownField {
     private static let conditions: [String] = ["ifAbsent", "ifRevision", "expect"]
+    /// The words that other systems, or Huddle's command line, use for a field.
+    private static let synonyms: [String: [String]] = [
+        "to": ["recipient", "target", "peer", "member", "destination"],
+        "duration": ["for", "seconds", "time", "expires"],
+        "seconds": ["for", "duration", "expires", "lifetime", "ttl"],
+        "partition": ["cut"],
+        "channel": ["topic", "subject"],
+    ]
 
     let name: String
     let operation: String
 
-    /// Returns a warning if the field may be ignored; `unused` are the known fields that the request lacks.
-    func warning(unused: [String]) throws(ControlFailure) -> String {
+    /// Returns the error; `known` are the operation's fields, and `unused` those that the request lacks.
+    func failure(known: [String], unused: [String]) -> ControlFailure {
         let problem: String = "'\(operation)' has no field '\(name.prefix(64))'"
-        if let meant = unused.first(where: resembles) ?? synonym {
-            throw ControlFailure("request", problem, hint: "did you mean '\(meant)'?", exit: 2)
-        }
-        guard !resembles("fence") else {
-            throw ControlFailure(
-                "request",
-                problem + ", and would take effect even without the lock",
-                hint: "only 'values.set', 'values.delete' and 'values.import' take a fence",
-                exit: 2
-            )
-        }
-        guard isCondition else { return problem + ", so it was ignored" }
-        throw ControlFailure(
-            "request",
-            problem + ", and would take effect without that condition",
-            hint: "only 'values.set' and 'values.delete' have conditions: "
-                + Self.conditions.joined(separator: ", "),
-            exit: 2
-        )
+        return ControlFailure("request", problem, hint: hint(known: known, unused: unused), exit: 2)
     }
 
-    /// A test whose partition was ignored would pass without its fault.
-    private var synonym: String? { operation == "fault.set" && name == "cut" ? "partition" : nil }
+    private func hint(known: [String], unused: [String]) -> String {
+        let meant: String? =
+            unused.first(where: resembles)
+            ?? unused.first { Self.synonyms[$0]?.contains(where: resembles) == true }
+        if let meant { return "did you mean '\(meant)'?" }
+        if resembles("fence") {
+            return "only 'values.set', 'values.delete' and 'values.import' take a fence"
+        }
+        if isCondition {
+            return "only 'values.set' and 'values.delete' have conditions: "
+                + Self.conditions.joined(separator: ", ")
+        }
+        return known.isEmpty
+            ? "it takes no fields" : "its fields are \(known.joined(separator: ", "))"
+    }
 
     private var isCondition: Bool {
         let third: Character? = name.lowercased().hasPrefix("if") ? name.dropFirst(2).first : "a"

@@ -3,10 +3,8 @@ package import Huddle
 /// What a response repeats of its request.
 package struct RequestTag: Sendable {
     package let id: JSON?
-    /// What was odd about it, such as a field that was ignored.
-    package let warnings: [String]
 
-    package init(id: JSON?, warnings: [String]) { (self.id, self.warnings) = (id, warnings) }
+    package init(id: JSON?) { self.id = id }
 }
 
 /// A decoded request of a client.

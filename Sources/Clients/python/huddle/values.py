@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from .core.changes import Changes
 from .core.driver import BLOCKING, deadline_after, run
 from .core.exchange import Settings
 from .core.model import Line, Value
 from .core.store import Store
+
+if TYPE_CHECKING:
+    from types import EllipsisType
 
 __all__ = ["Value", "Values", "Watch"]
 
@@ -74,7 +77,7 @@ class Values:
         """Returns every key with its value, or those that begin with `prefix`; at most the first `limit`."""
         return run(self._store.all(local=local, prefix=prefix, limit=limit))
 
-    def set(self, key: str, value: bytes | str, *, if_revision: str | None = None,
+    def set(self, key: str, value: bytes | str, *, if_revision: str | EllipsisType = ...,
             if_absent: bool = False, ephemeral: bool = False, mergeable: bool = False) -> str:
         """Writes a value and returns its revision; raises `Conflict` if a condition does not hold.
 
@@ -85,7 +88,7 @@ class Values:
         return run(self._store.set(key, value, if_revision=if_revision, if_absent=if_absent,
                                    ephemeral=ephemeral, mergeable=mergeable))
 
-    def delete(self, key: str, *, if_revision: str | None = None, mergeable: bool = False) -> None:
+    def delete(self, key: str, *, if_revision: str | EllipsisType = ..., mergeable: bool = False) -> None:
         """Deletes a value, which must exist."""
         run(self._store.delete(key, if_revision=if_revision, mergeable=mergeable))
 

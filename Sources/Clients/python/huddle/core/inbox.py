@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 import os
 import sys
 from functools import lru_cache
@@ -30,11 +31,12 @@ _sender = lru_cache(maxsize=128)(Sender)
 class Inbox:
     """A reader gets a frame from `poll` or else `wait`, and makes it `current` as it returns its message."""
 
-    def __init__(self, driver: Driver, settings: Settings, feed: Feed) -> None:
+    def __init__(self, driver: Driver, settings: Settings, feed: Feed, channel: str) -> None:
         self.feed = feed
         self.gaps = 0
         #: The frame of the message that the program is working on.
         self.current: Frame | None = None
+        self._channel = channel
         self._driver = driver
         self._settings = settings
         #: Who asked for that message, and the exception that it was handling then.
@@ -51,7 +53,7 @@ class Inbox:
             return await exchange(driver, connection, fields, settings.deadline())
 
         connection = await establish(driver, settings, subscribe, settings.deadline())
-        return cls(driver, settings, Feed(driver, settings, connection, subscribe))
+        return cls(driver, settings, Feed(driver, settings, connection, subscribe), channel)
 
     def poll(self) -> Frame | None:
         """Returns the frame of the next message, if that takes no I/O."""
@@ -83,13 +85,14 @@ class Inbox:
                 if "length" in line:
                     return frame
                 if "error" not in line:
-                    self.gaps += line.get("event") == "gap"
+                    if line.get("event") == "gap":
+                        self._note_gap("a sender was out of reach")
                     connection.stream.advance(rest)
                     continue
                 await self._acknowledge(deadline)
                 end = from_response(line["error"])
             successor = await self.feed.successor(end, deadline)
-            self.gaps += 1
+            self._note_gap("the connection to the node was lost")
             self.feed.adopt(successor)
 
     def message(self, frame: Frame) -> Message:
@@ -107,6 +110,11 @@ class Inbox:
                     await self._acknowledge(deadline_after(CLOSE_TIMEOUT))
         finally:
             self.feed.close()
+
+    def _note_gap(self, cause: str) -> None:
+        self.gaps += 1
+        logging.getLogger("huddle").warning("huddle: the subscription to %r may have missed messages, because %s",
+                                            self._channel, cause)
 
     def _call(self, number: int, payload: bytes, sender: Sender) -> Call:
         # A call that the program keeps must not keep the subscription.

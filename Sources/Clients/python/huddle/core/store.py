@@ -3,10 +3,21 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
+from typing import TYPE_CHECKING
 
 from ..errors import HuddleError
 from .encoding import view
 from .model import Line, Value
+
+if TYPE_CHECKING:
+    from types import EllipsisType
+
+
+def _condition(revision: str | EllipsisType) -> str | None:
+    """Returns the field for an `if_revision`, whose default is the ellipsis."""
+    if revision is None:
+        raise TypeError("if_revision is None; use if_absent=True for a key that must not exist, or omit it")
+    return None if revision is ... else revision
 
 
 class Store:
@@ -32,17 +43,17 @@ class Store:
                                        limit=limit)
         return {entry["key"]: Value.parse(entry) for entry in response["values"]}
 
-    async def set(self, key: str, value: bytes | str, *, if_revision: str | None = None,
+    async def set(self, key: str, value: bytes | str, *, if_revision: str | EllipsisType = ...,
                   if_absent: bool = False, ephemeral: bool = False, mergeable: bool = False) -> str:
         """Writes a value and returns its revision; raises `Conflict` if a condition does not hold."""
         content = ({"value": value} if isinstance(value, str)
                    else {"value": view(value).hex(), "encoding": "hex"})
-        response = await self._request("values.set", key=key, session=self._session, ifRevision=if_revision,
+        response = await self._request("values.set", key=key, session=self._session, ifRevision=_condition(if_revision),
                                        ifAbsent=if_absent or None, ephemeral=ephemeral or None,
                                        mergeable=mergeable or None, **content)
         return str(response["revision"])
 
-    async def delete(self, key: str, *, if_revision: str | None = None, mergeable: bool = False) -> None:
+    async def delete(self, key: str, *, if_revision: str | EllipsisType = ..., mergeable: bool = False) -> None:
         """Deletes a value, which must exist."""
-        await self._request("values.delete", key=key, session=self._session, ifRevision=if_revision,
+        await self._request("values.delete", key=key, session=self._session, ifRevision=_condition(if_revision),
                             mergeable=mergeable or None)
