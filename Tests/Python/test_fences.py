@@ -243,3 +243,19 @@ with node.lock("x"):
         holder.send_signal(signal.SIGCONT)
         assert b"LockLost" in holder.stderr.read() and holder.wait(60) == 1
     assert bob.values.get("k") is None
+
+
+def test_a_subprocess_writes_under_the_lock_of_the_block_that_started_it(mesh):
+    ada, = mesh.start("ada")
+    command = [sys.executable, "-c", f"import huddle; input(); huddle.connect({ada.path!r}).values.set('k', 'late')"]
+
+    def start():
+        return subprocess.Popen(command, stdin=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+
+    with ada.lock("job"):
+        fenced = start()
+        with huddle.unfenced():
+            free = start()
+    assert "HUDDLE_FENCE" not in os.environ
+    assert "LockLost" in fenced.communicate("\n")[1] and ada.values.get("k") is None
+    assert free.communicate("\n")[1] == "" and ada.values.get("k").text == "late"
