@@ -61,6 +61,23 @@ struct FaultRulesTests {
         #expect(rules.entries.isEmpty)
     }
 
+    @Test("the rate of a rule for all peers limits them together")
+    func sharedRate() throws {
+        var rules = FaultRules(seed: 1)
+        rules.add(try rule("rate 1Mbit/s"))
+        let delays = try [1, 2].map { (number: UInt8) in
+            let node = try #require(NodeID([UInt8](repeating: number, count: 32)))
+            return rules.judge(
+                byteCount: 972,
+                direction: .outgoing,
+                address: Self.address,
+                node: node,
+                now: .zero
+            )?.first?.delay
+        }
+        #expect(delays == [.milliseconds(8), .milliseconds(16)])
+    }
+
     @Test("the counters match what happened to the packets")
     func counters() throws {
         var rules = FaultRules(seed: 1)

@@ -56,6 +56,18 @@ struct SegmentedSenderTests {
         return sender
     }
 
+    @Test("once a firewall has dropped a datagram, it judges each further one only once")
+    func firewall() {
+        var verdicts = 0
+        let kernel = Kernel { _ in
+            verdicts += 1
+            return verdicts.isMultiple(of: 2) ? 0 : SystemError.Code.notPermitted
+        }
+        let sender = Self.run(Self.batch(Array(1...10)), kernel, isSegmenting: false)
+        #expect(kernel.datagrams == [2, 4, 6, 8, 10])
+        #expect(sender.statistics.droppedRefused == 5)
+    }
+
     @Test("a datagram that was filtered out of a batch ends a run, and is not sent")
     func filtered() {
         let batch = DatagramBatch((0..<4).map { [UInt8](repeating: $0, count: 100) }, to: Self.peer)

@@ -49,7 +49,7 @@ public struct NodeConfiguration: Sendable {
     public var busyPolling: Duration = .zero
     /// What the node does to its own outgoing datagrams, if anything (`60-lab.md` §3).
     public var faults: LinkConditions?
-    /// Makes the faults' draws the same from run to run.
+    /// Makes the faults' draws the same from run to run; nodes with different keys draw independently.
     public var faultSeed: UInt64 = 1
     /// Receives the node's arrivals, departures, elections, merges, path changes and warnings.
     ///

@@ -62,7 +62,7 @@ struct NodeParts: ~Copyable {
         self.engine = engine
         socket = FaultySocket(
             .machine(port),
-            seed: configuration.faultSeed,
+            seed: configuration.faultSeed ^ identity.nodeID.words.0,
             conditions: configuration.faults ?? LinkConditions()
         )
         self.secrets = secrets
@@ -100,7 +100,7 @@ struct NodeParts: ~Copyable {
         loop = place.loop
         socket = FaultySocket(
             .simulated(place.port),
-            seed: configuration.faultSeed,
+            seed: configuration.faultSeed ^ identity.nodeID.words.0,
             conditions: configuration.faults ?? LinkConditions()
         )
         discovery = nil

@@ -22,7 +22,9 @@ package struct FaultRules: Sendable {
         fileprivate let index: Int
     }
 
-    /// Senders that are not authenticated share one link, so that they cannot make the table grow.
+    /// A rule for all peers has one link in each direction, as a queueing discipline has.
+    ///
+    /// Senders that are not authenticated share one too, so that they cannot make the table grow.
     fileprivate struct Link: Hashable {
         var node: NodeID?
         let direction: FaultDirection
@@ -163,7 +165,8 @@ package struct FaultRules: Sendable {
 
     /// Returns the key of a route's link in an entry, after creating that link if necessary.
     private mutating func openLink(for route: NetworkEmulator.Route, in index: Int) -> Link {
-        var link: Link = Link(node: route.node, direction: route.direction)
+        let peer: NodeID? = entries[index].rule.peer == nil ? nil : route.node
+        var link: Link = Link(node: peer, direction: route.direction)
         if entries[index].links[link] == nil, entries[index].links.count >= Self.linkLimit {
             link.node = nil
         }

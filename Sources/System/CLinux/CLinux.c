@@ -599,9 +599,11 @@ int linux_send(int fd, bool ipv6, const uint8_t *storage, const linux_message *l
         }
     }
     // With linux_enable_errors, an ICMP error about an earlier datagram fails the next send once.
+    // EPERM is a firewall's verdict on this datagram, which another attempt would get around.
     for (int attempt = 0;; attempt++) {
         int result = RETRY(sendmmsg(fd, messages, (unsigned)count, MSG_DONTWAIT | MSG_NOSIGNAL));
-        if (result >= 0 || result == -EAGAIN || result == -ENOBUFS || attempt == 2) return result;
+        bool is_final = result == -EAGAIN || result == -ENOBUFS || result == -EPERM;
+        if (result >= 0 || is_final || attempt == 2) return result;
     }
 }
 

@@ -13,6 +13,10 @@ struct SegmentedSender {
     private(set) var statistics = UDPStatistics()
     private let family: AddressFamily
     private var messages: [linux_message] = []
+    /// Whether a firewall has dropped a datagram on its way out.
+    ///
+    /// `sendmmsg` reports the error only of its first message, so a later one would be sent again.
+    private var isFiltered: Bool = false
 
     /// Segments of one send: what every kernel that has `UDP_SEGMENT` takes (UDP_MAX_SEGMENTS).
     private static let segments = 64
@@ -80,7 +84,7 @@ struct SegmentedSender {
     private mutating func flush(_ storage: [UInt8], by send: Send) {
         var next = 0
         while next < messages.count {
-            let end = min(messages.count, next + Int(LINUX_SEND_MESSAGES))
+            let end = min(messages.count, next + (isFiltered ? 1 : Int(LINUX_SEND_MESSAGES)))
             let result = send(storage, messages[next..<end])
             statistics.sendCalls += 1
             guard result <= 0 else {
@@ -91,6 +95,7 @@ struct SegmentedSender {
             // The first message of the call was refused; the others were not looked at.
             let refused = messages[next]
             next += 1
+            if -result == SystemError.Code.notPermitted { isFiltered = true }
             if refused.segment_bytes > 0, isRefusalToSegment(-result) {
                 sendPlain(refused, code: -result, storage, by: send)
                 if !isSegmenting { splitRest(from: next) }

@@ -9,7 +9,11 @@ enum FaultCommand {
     @MainActor
     static func run(_ invocation: Invocation) async throws(Failure) -> Int32 {
         let reply: ControlReply = try invocation.ask(request(invocation))
-        for warning in try reply.decode(FaultList.self).warnings ?? [] { warn(warning) }
+        let list: FaultList = try reply.decode()
+        for warning in list.warnings ?? [] { warn(warning) }
+        for rule in list.replaced ?? [] {
+            Terminal.log("huddle: this replaces rule \(rule.number) (\(summary(rule)))")
+        }
         try invocation.show(reply, text)
         return ExitCode.success
     }

@@ -42,6 +42,8 @@ package struct FaultList: Codable, Sendable {
     package let cuts: [String]
     package let active: [Active]?
     private let forPrograms: [MirroredFault]?
+    /// The rules that a `fault.set` has ended.
+    package var replaced: [Active]?
     package var warnings: [String]?
 
     package init(_ entries: [FaultRules.Entry], members: [MemberKey], now: Instant) {

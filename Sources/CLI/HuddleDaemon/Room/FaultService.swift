@@ -61,6 +61,7 @@ actor FaultService: LoopActor {
                     )
                 }
             } + cuts.map { FaultRule(nil, peer: $0, direction: chosen ?? .both, expiry: expiry) }
+        let before: [FaultList.Active] = await list().active ?? []
         let fits: Bool = await node.withFaults { rules in
             var changed: FaultRules = rules
             for rule in added { changed.add(rule) }
@@ -71,6 +72,9 @@ actor FaultService: LoopActor {
             throw ControlFailure("fault", "a node has at most \(FaultRules.limit) rules", exit: 2)
         }
         var list: FaultList = await self.list()
+        let kept: Set<Int> = Set((list.active ?? []).map(\.number))
+        let replaced: [FaultList.Active] = before.filter { !kept.contains($0.number) }
+        list.replaced = replaced.isEmpty ? nil : replaced
         list.warnings = parser?.warnings.isEmpty == false ? parser?.warnings : nil
         return list
     }
