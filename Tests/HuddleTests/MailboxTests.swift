@@ -34,6 +34,27 @@ struct MailboxTests {
         [3, 4, 5].forEach(mailbox.send)
         mailbox.finish()
         #expect(await Self.collect(sequence) == [3, 4, 5])
+        #expect(sequence.skippedCount == 2)
+    }
+
+    @Test("a reader is warned once that it has missed elements, but not that it has missed states")
+    func warning() async {
+        let result = await #expect(processExitsWith: .success, observing: [\.standardErrorContent])
+        {
+            for capacity in [1, 3] {
+                let mailbox = Mailbox<Int>(.newest(capacity))
+                let sequence = mailbox.makeSequence()
+                for _ in 0..<2 {
+                    Array(0..<5).forEach(mailbox.send)
+                    _ = sequence.drain()
+                }
+            }
+        }
+        let lines = String(decoding: result?.standardErrorContent ?? [], as: UTF8.self).split(
+            separator: "\n"
+        )
+        #expect(lines.count { $0.contains("more than 3 elements behind, and has missed 2") } == 1)
+        #expect(lines.count { $0.contains("elements behind") } == 1)
     }
 
     @Test("drained is what was taken and asked beyond, and the producer is told once")

@@ -121,6 +121,9 @@ final class SharedReadQueue: @unchecked Sendable {
             self.reader = reader
         }
 
+        /// Reliable senders wait, and the node's statistics count the fast messages that overrun a reader.
+        let skippedCount: Int = 0
+
         deinit { shared.update { [reader] in $0.unsubscribe(reader) } }
 
         func pop() -> Message? {

@@ -96,6 +96,8 @@ private final class DecodingSource<Payload: Decodable & Sendable>: ElementSource
         self.source = source
     }
 
+    var skippedCount: Int { source.skippedCount }
+
     func pop() -> TypedMessage<Payload>? {
         while let message = source.pop() {
             if let decoded = decode(message, later: 0) { return decoded }

@@ -24,6 +24,7 @@ package final class Mailbox<Element: Sendable>: Sendable {
 
     private let state: Mutex<State> = Mutex(State())
     private let capacity: Int
+    private let skips: SkipCounter = SkipCounter()
 
     package init(_ policy: Policy) {
         switch policy {
@@ -44,7 +45,10 @@ package final class Mailbox<Element: Sendable>: Sendable {
         let _: Element? = update(waking: true) { state in
             guard !state.isFinished, !state.isAbandoned else { return nil }
             state.queue.append(element)
-            return state.queue.count > capacity ? state.queue.popFirst() : nil
+            guard state.queue.count > capacity else { return nil }
+            // A mailbox of one element holds a state, whose older versions nobody misses.
+            if capacity > 1 { skips.skip() }
+            return state.queue.popFirst()
         }
     }
 
@@ -88,8 +92,11 @@ package final class Mailbox<Element: Sendable>: Sendable {
             _ = popRest()
         }
 
+        var skippedCount: Int { mailbox.skips.count }
+
         func pop() -> Element? {
-            mailbox.update { state in
+            mailbox.skips.warnOnce(of: Element.self, capacity: mailbox.capacity)
+            return mailbox.update { state in
                 (state.isBusy, state.consumer) = (!state.queue.isEmpty, TaskID.current)
                 return state.queue.popFirst()
             }

@@ -12,6 +12,9 @@ protocol Suspending: AnyObject, Sendable {
 protocol ElementSource<Element>: Suspending {
     associatedtype Element: Sendable
 
+    /// The elements that were dropped because the consumer was too far behind.
+    var skippedCount: Int { get }
+
     /// Returns the next element without waiting; the previous one counts as consumed.
     func pop() -> Element?
     /// Returns more of the available elements, to go with the one just popped.
@@ -37,6 +40,12 @@ public struct MailboxSequence<Element: Sendable>: AsyncSequence, Sendable {
     public typealias Failure = Never
 
     let source: any ElementSource<Element>
+
+    /// How many elements were dropped because the reader was too far behind.
+    ///
+    /// When it has grown, read the present state again. The first loss also causes a warning on standard error.
+    /// For messages it is zero: reliable senders wait, and ``MessageStatistics/overrun`` counts fast ones.
+    public var skippedCount: Int { source.skippedCount }
 
     /// Returns an iterator that continues where the previous one stopped.
     public func makeAsyncIterator() -> Iterator { Iterator(iteration: Iteration(source)) }

@@ -14,6 +14,8 @@ private final class RetainingSource<Element: Sendable>: ElementSource {
         self.producer = producer
     }
 
+    var skippedCount: Int { source.skippedCount }
+
     func pop() -> Element? { source.pop() }
     func popRest() -> [Element] { source.popRest() }
     func suspend(_ continuation: Wakeup) { source.suspend(continuation) }

@@ -15,7 +15,6 @@ package final class ValueFeed: Sendable {
         var later: Queue<ValueChange> = Queue()
         /// Whether `replacement` follows the session's table, in place of further single changes.
         var isCoalescing: Bool = false
-        var hasDropped: Bool = false
     }
 
     private final class Reader: ElementSource {
@@ -27,7 +26,10 @@ package final class ValueFeed: Sendable {
             signals = feed.signal.makeSequence().source
         }
 
+        var skippedCount: Int { feed.skips.count }
+
         func pop() -> ValueChange? {
+            feed.skips.warnOnce(of: ValueChange.self, capacity: ValueFeed.capacity)
             // A change that comes after this leaves a new signal.
             _ = signals.pop()
             return feed.pop()
@@ -49,6 +51,7 @@ package final class ValueFeed: Sendable {
 
     private let prefix: String
     private let state: Mutex<State>
+    private let skips: SkipCounter = SkipCounter()
     /// Wakes the reader, and knows whether it is gone.
     private let signal: Mailbox<Bool> = Mailbox(.newest(1))
 
@@ -65,7 +68,7 @@ package final class ValueFeed: Sendable {
     }
 
     /// Whether the reader has missed a change.
-    package var hasDropped: Bool { state.withLock { $0.hasDropped } }
+    package var hasDropped: Bool { skips.count > 0 }
     /// Whether the reader is in the middle of a step that has changed many values.
     package var isInLargeStep: Bool { state.withLock { $0.current != nil } }
 
@@ -95,7 +98,7 @@ package final class ValueFeed: Sendable {
                 state.later.append(change)
             }
             guard isFull else { return }
-            state.hasDropped = true
+            skips.skip()
             if state.earlier.popFirst() == nil { _ = state.later.popFirst() }
         }
         signal.send(true)
