@@ -5,6 +5,9 @@ import Huddle
 /// One open SQLite database, whose pointers never leave it and end with it.
 @safe
 final class SQLiteConnection {
+    /// How long a statement waits for a lock that another program holds, such as a backup tool.
+    private static let busyMilliseconds: Int32 = 10_000
+
     let path: String
     private var handle: OpaquePointer?
     private var statements: [String: OpaquePointer] = unsafe [:]
@@ -13,6 +16,7 @@ final class SQLiteConnection {
     init(path: String) throws(DatabaseError) {
         self.path = path
         try check(unsafe sqlite3_open_v2(path, &handle, SQLITE_OPEN_READWRITE, nil))
+        try check(unsafe sqlite3_busy_timeout(handle, Self.busyMilliseconds))
     }
 
     deinit {
