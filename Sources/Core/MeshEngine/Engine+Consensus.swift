@@ -66,11 +66,19 @@ extension Engine {
         }
     }
 
+    /// Whether a removal could happen without this node; a room without disks may never be primary again.
+    var mayMissRemovals: Bool {
+        guard let runtime else { return false }
+        return process.isDurable && runtime.standing.writesAreFinal && !runtime.consensus.isPrimary
+    }
+
     /// Reacts to a new policy, and to the start or end of the wait for the primary side.
     mutating func reviewStanding(reportsView: Bool, now: Instant) {
         guard let runtime else { return }
         let stored: PartitionPolicy? = runtime.standing.chosen
-        guard runtime.updateStanding(now: now) else { return }
+        let hasChanged: Bool = runtime.updateStanding(now: now)
+        endpoint.setCutOff(mayMissRemovals, now: now)
+        guard hasChanged else { return }
         messaging.awaitsPrimary = runtime.standing.awaitsPrimary
         if lifecycle.isMember, runtime.standing.chosen != stored { storeRecord() }
 

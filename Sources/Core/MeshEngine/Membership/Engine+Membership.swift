@@ -152,6 +152,7 @@ extension Engine {
             case .closeRoom: closeRoom(now: now)
             }
         }
+        endpoint.setCutOff(mayMissRemovals, now: now)
         if lifecycle.isMember, keeper?.reopenInvitations(endpoint: &endpoint, now: now) == true {
             discovery.hurry(now: now)
         }

@@ -288,6 +288,12 @@ package struct Endpoint: ~Copyable {
         responder.updateInvitations(now: now) { $0.restore(link, now: now) }
     }
 
+    /// Suspends the lasting and reusable invitations that are open, for as long as this node is cut off.
+    package mutating func setCutOff(_ isCutOff: Bool, now: Instant) {
+        guard isCutOff != responder.invitations.isCutOff else { return }
+        responder.updateInvitations(now: now) { $0.setCutOff(isCutOff) }
+    }
+
     /// Ends the invitation in `slot`, or else all.
     package mutating func closeInvites(slot: UInt8? = nil, now: Instant) {
         responder.updateInvitations(now: now) { $0.close(slot: slot) }

@@ -16,10 +16,27 @@ struct Invitations {
     private let context: EndpointContext
     /// The invitations that ended since the last ``takeEnded()``.
     private var ended: [Invite] = []
+    private(set) var isCutOff: Bool = false
 
     init(_ context: EndpointContext) { self.context = context }
 
     var deadline: Instant? { open.lazy.map(\.expires).min() }
+
+    /// The invitations that guests can use now.
+    var answered: [Invite] { open.filter { !$0.isSuspended } }
+
+    /// Suspends the lasting and reusable invitations when the node is cut off, and resumes them afterward.
+    ///
+    /// A removed member may know these, and the node would not hear of its removal. One that is opened
+    /// meanwhile is a new decision, and works.
+    mutating func setCutOff(_ isCutOff: Bool) {
+        assert(isCutOff != self.isCutOff)
+        self.isCutOff = isCutOff
+        for index in open.indices {
+            let isShared: Bool = open[index].isLasting || open[index].link.isSingleUse != true
+            open[index].isSuspended = isCutOff && isShared
+        }
+    }
 
     /// Returns the invitations that have ended, whose handshakes must end too.
     mutating func takeEnded() -> [Invite] { exchange(&ended, with: []) }
@@ -69,6 +86,7 @@ struct Invitations {
         )
         invite.isLasting = true
         invite.hasCode = false
+        invite.isSuspended = isCutOff
         invite.reserved = link.reserved.map { Invite.Reservation(guest: $0, stage: .restored) }
         open.append(invite)
     }

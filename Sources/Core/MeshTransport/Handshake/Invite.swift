@@ -37,6 +37,8 @@ struct Invite {
     var isLasting: Bool = false
     /// A restored invitation has only its link; nobody knows its code, which is never accepted.
     var hasCode: Bool = true
+    /// Whether it is not answered for now, because a removal may have closed it.
+    var isSuspended: Bool = false
 
     var isUsedUp: Bool { usesLeft == 0 }
     var id: InviteID { codeKeys.invite }

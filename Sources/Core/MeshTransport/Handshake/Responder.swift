@@ -86,7 +86,7 @@ final class Responder {
         guard let hello = context.parsed(try? HelloMessage(datagram)),
             isForeign(hello.clientNonce, now: now)
         else { return }
-        let met: Invite? = invitations.open.first {
+        let met: Invite? = invitations.answered.first {
             $0.hasCode && $0.slot == hello.slot && (hello.invite == .zero || hello.invite == $0.id)
         }
         guard let met else { return context.statistics.unknownInvite += 1 }
@@ -183,8 +183,8 @@ final class Responder {
         let candidates: [ModeKeys?] =
             switch mode {
             case .member: [context.admission.roomKeys, context.admission.fallbackKeys]
-            case .link: invitations.open.map(\.linkKeys)
-            case .code: invitations.open.filter(\.hasCode).map(\.codeKeys)
+            case .link: invitations.answered.map(\.linkKeys)
+            case .code: invitations.answered.filter(\.hasCode).map(\.codeKeys)
             case .trusted: []
             }
         for case let keys? in candidates where Mac1.isValid(datagram, key: keys.mac1Key) {
