@@ -168,7 +168,10 @@ let package = Package(
         ),
         layer(
             "CLI/HuddleControl",
-            ["HuddleDaemon", "HuddleMeasurement", "Huddle", "MeshCrypto", "MeshNet", "MeshWire"]
+            [
+                "HuddleDaemon", "HuddleMeasurement", "Huddle", "MeshCrypto", "MeshNet", "MeshStore",
+                "MeshWire",
+            ]
         ),
         layer(
             "CLI/HuddleWeb",

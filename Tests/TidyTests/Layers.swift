@@ -63,7 +63,8 @@ enum Layers {
             "Huddle", "MeshEngine", "MeshFaults", "MeshNet", "MeshTransport", "MeshWire",
         ],
         "HuddleControl": [
-            "HuddleDaemon", "HuddleMeasurement", "Huddle", "MeshCrypto", "MeshNet", "MeshWire",
+            "HuddleDaemon", "HuddleMeasurement", "Huddle", "MeshCrypto", "MeshNet", "MeshStore",
+            "MeshWire",
         ],
         "HuddleDaemon": [
             "HuddleMeasurement", "HuddleText",

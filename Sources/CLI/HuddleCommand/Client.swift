@@ -89,14 +89,6 @@ extension Invocation {
     }
 }
 
-extension ControlClient {
-    /// Whether the node is another account's service, which shares no files with this process.
-    func isSharedService() throws(Failure) -> Bool {
-        guard isOfAnotherUser else { return false }
-        return try ask(.status).decode(Status.self).node.options?["--group"] != nil
-    }
-}
-
 extension String? {
     /// The text, made safe for a terminal; `-` if there is none.
     var shown: String { self?.printable ?? "-" }

@@ -19,11 +19,14 @@ enum DownloadFolder {
         return (downloads ?? FilePath(argument: home + "/Downloads")) / FilePath("Huddle")
     }
 
-    /// That of the running node, or else the standard one.
+    /// That of this account's running node, or else the standard one.
     static func of(nodeAt socket: String) -> FilePath {
         let status: Status? = try? ControlClient(path: socket).ask(.status, within: .seconds(3))
             .decode()
-        return status?.node.downloadFolder.map(FilePath.init(percentEncoded:)) ?? standard
+        guard let folder = status?.node.downloadFolder.map(FilePath.init(percentEncoded:)),
+            status?.node.isShared != true
+        else { return standard }
+        return folder
     }
 
     /// Asks `xdg-user-dir`, which prints the home folder if there is no download folder.

@@ -9,6 +9,21 @@ import MeshStore
 struct PipedInput {
     let path: FilePath
 
+    /// Passes a pipe through the socket instead, and returns the path of the node's copy.
+    static func upload(
+        from descriptor: Int32,
+        named name: String,
+        to client: ControlClient
+    ) throws(Failure) -> FilePath {
+        do {
+            return try client.upload(named: FilePath(name)) {
+                try read(from: descriptor, limit: $0)
+            }
+        } catch {
+            throw error as? Failure ?? Failure("file", "cannot send \(name): \(error)")
+        }
+    }
+
     /// Returns the open descriptor that an operand stands for, such as `-`, `/dev/stdin` or `/dev/fd/63`.
     static func descriptor(named operand: String) -> Int32? {
         if operand == "-" || operand == "/dev/stdin" { return 0 }

@@ -32,13 +32,13 @@ enum SendCommand {
                 input = uploads ? nil : try PipedInput(from: number, named: name)
                 piped =
                     uploads
-                    ? try FileUpload.send(from: number, named: name, to: client) : input?.path
+                    ? try PipedInput.upload(from: number, named: name, to: client) : input?.path
             }
             var paths: [FilePath] =
                 piped.map { [$0] }
                 ?? rest.prefix(FileSharing.batchLimit).prefix { $0.path != nil }.compactMap(\.path)
             do throws(Failure) {
-                if uploads, piped == nil { paths = [try FileUpload.send(paths[0], to: client)] }
+                if uploads, piped == nil { paths = [try client.upload(paths[0])] }
                 let files: [FileInfo] = try offer(paths, invocation, client, after: &batch)
                 rest = rest.dropFirst(files.count)
                 for file in files {

@@ -33,6 +33,10 @@ package struct Status: Codable, Sendable {
         package var options: [String: [String]]?
         /// Present until it has entered the room that its options name, or has given that up.
         package var isStarting: Bool?
+        package var keyFile: String?
+
+        /// Whether it serves a group of accounts, as the system's node does.
+        package var isShared: Bool { options?["--group"] != nil }
     }
 
     /// Outside a room, only `phase` and either `name` or `reason` are present.

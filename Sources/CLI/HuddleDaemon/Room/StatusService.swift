@@ -63,7 +63,8 @@ struct StatusService: Sendable {
                 waitingFor: missing.isEmpty ? nil : missing,
                 isServer: node.configuration.isServer ? true : nil,
                 options: configuration.options,
-                isStarting: configuration.isStarting() ? true : nil
+                isStarting: configuration.isStarting() ? true : nil,
+                keyFile: node.configuration.places.keyFile
             ),
             room: room(status, directory),
             sessions: sessions(),

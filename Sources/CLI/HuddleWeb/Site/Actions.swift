@@ -91,8 +91,7 @@ struct Actions: Sendable {
     func offer(_ upload: FileSpool.Upload, as role: AccessTokens.Role) throws -> JSON {
         let path: FilePath = try upload.save()
         log("saved an upload\(role.guest.map { " from \($0) (guest)" } ?? "") as \(path)")
-        let request: Request = .sendFile(path: path.percentEncoded, guest: role.guest)
-        let reply: FileReply? = try? ask(request, within: .seconds(300)).decode()
+        let reply: FileReply? = try? send(path, from: role.guest)
         return .record(["name": .string("\(path.name)"), "id": reply.map { .string($0.file.id) }])
     }
 
@@ -104,6 +103,13 @@ struct Actions: Sendable {
         }
         let lease: GuestDownloads.Lease = try blocking { try await downloads.open(id) }
         return try HTTPResponse(streamed: info, from: lease, for: request)
+    }
+
+    private func send(_ path: FilePath, from guest: String?) throws(Failure) -> FileReply {
+        let client: ControlClient = try ControlClient(path: monitor.socket)
+        let readable: FilePath = try client.isSharedService() ? client.upload(path) : path
+        let request: Request = .sendFile(path: readable.percentEncoded, guest: guest)
+        return try client.ask(request, within: .seconds(300)).decode()
     }
 
     private func file(_ id: String) throws -> FileInfo {
