@@ -37,9 +37,8 @@ struct ProgramLifetimeTests {
         let room = try Household(["ada", "bob"])
         let player = try startPlayer(in: room[1])
         try room[1].shell("huddle leave; huddle down")
-        try room[0].shell("huddle chat afterwards || true")
         let said = try output(of: player, in: room[1])
-        #expect(said.contains("node has left the room") && !said.contains("afterwards"))
+        #expect(said.contains("node has left the room"))
         try room[0].eventually("! huddle status | grep player")
     }
 
@@ -50,7 +49,8 @@ struct ProgramLifetimeTests {
         let room = try Household(["ada", "bob"])
         let player = try startPlayer(in: room[1])
         try room[1].shell("huddle down")
-        try room[0].eventually("huddle chat meanwhile; grep meanwhile \(room[1].folder)/player.out")
+        try room[0].shell("echo quit | huddle watch --headless --json --name visitor >/dev/null")
+        try room[1].eventually("grep -q 'visitor joined' player.out")
         try room[1].shell("huddle up --detach --loopback")
         Glibc.kill(try room[1].processID, SIGKILL)
         try room[1].eventually("! huddle status")

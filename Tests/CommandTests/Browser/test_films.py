@@ -1,5 +1,7 @@
 """Films in Chromium, beside a real mpv."""
 
+import json
+
 from harness import Browser, Case, User, fetch, join, same_frame, section, until
 from selenium.webdriver import Keys
 
@@ -222,7 +224,7 @@ class FilmTests(Case):
         host.player.shows(150)
         self.assertEqual(same_frame(host.player, guest, Browser(self.world, second, "Cy")), 150)
         self.assertEqual(section(links["url"], "film")["title"], "film.mp4")
-        guest.sees("people", "Cy")
+        self.assertNotIn("Cy", guest.text("people"))
         ada.run("ping", "bob", "--count", "1")
         host.say("revoke")
         third = join(host.event("guestURL")["guestURL"], "Di")
@@ -230,3 +232,27 @@ class FilmTests(Case):
         bob.run("leave")
         self.assertEqual(host.process.wait(40), 0)
         self.assertRaises(OSError, fetch, third)
+
+    def test_a_guest_of_a_film_sees_nothing_of_the_room(self):
+        ada = User(self.world, "ada").up("--room", "office")
+        colleague = User(self.world, "bernadette").join(ada)
+        (colleague.home / "payroll.csv").write_text("salaries")
+        colleague.run("send", "--no-wait", "payroll.csv")
+        ada.run("values", "set", "password", "swordfish")
+        payroll = json.loads(until(lambda: "payroll" in (text := ada.run("files", "--json")) and text, "the offer"))
+        host = ada.watch(self.world.film("film.mp4"), "--share", "--web", "--guest-port", "0")
+        link = host.event("guestURL")["guestURL"]
+        guest = Browser(self.world, link, "Dana")
+        colleague.run("chat", "merger")
+        host.say("chat welcome")
+        guest.sees("chat", "welcome")
+        photo = self.world.folder / "photo.jpg"
+        photo.write_text("smile")
+        guest.element("#upload").send_keys(str(photo))
+        guest.sees("files", "photo.jpg")
+        guest.sees("people", "Dana")
+        page = guest.evaluate("document.body.textContent")
+        for secret in "payroll", "swordfish", "merger", "bernadette", "office":
+            self.assertNotIn(secret, page)
+        self.assertEqual(fetch(join(link, "Eve") + "files/" + payroll["files"][0]["id"])[0], 404)
+        self.assertNotIn("photo", colleague.run("files"))

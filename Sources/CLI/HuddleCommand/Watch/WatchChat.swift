@@ -4,7 +4,7 @@ import HuddleControl
 import HuddleMedia
 import MeshWire
 
-/// A viewer's part in the room's chat, which `huddle chat` also uses.
+/// A viewer's part in the chat of the film's room.
 @MainActor
 struct WatchChat {
     /// `nil` if the chat is full, which does not keep anybody from watching.

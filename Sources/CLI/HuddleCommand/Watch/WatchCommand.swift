@@ -21,7 +21,7 @@ enum WatchCommand {
         let screen: WatchScreen = WatchScreen(isJSON: plan.wantsJSON)
         let web: WebSite? = try guests.map { guests throws(Failure) in
             try WebSite(
-                socket: plan.invitation == nil ? plan.socket : nil,
+                socket: nil,
                 owner: nil,
                 guests: guests,
                 places: ControlSocketPath.places(),
@@ -33,11 +33,11 @@ enum WatchCommand {
             let watcher = try await Watcher(plan, place, screen: screen, web: web)
             let code = await watcher.run()
             await web?.stop()
-            await place.node.stop()
+            await place.stop()
             return code
         } catch {
             await web?.stop()
-            await place.node.stop()
+            await place.stop()
             throw error
         }
     }

@@ -86,6 +86,8 @@ struct WatchPlan {
         settings.outputLatency = try Self.seconds("--delay", invocation, upTo: 2)
         for word in invocation.all("--wait-for") { waits.append(try Self.wait(word)) }
         faults = try invocation.faultConditions()
+        // Other users can read a process's arguments, and a URL may have a password or a token.
+        if invocation.operands.contains(where: { $0.contains("://") }) { overwriteArguments() }
     }
 
     private static func targets(_ invocation: Invocation) throws(Failure) -> [MediaTarget] {

@@ -22,7 +22,14 @@ extension Watcher {
                     + "\(others.map(\.description.printable).joined(separator: ", "))"
             )
         }
-        if place.isNew { await invite() }
+        if place.isNew, let home = place.homeName {
+            screen.say(
+                "Members of \(Style.bold(home.printable)) join with 'huddle watch'. Press i to invite "
+                    + "others, who see only this film's room."
+            )
+        } else if place.isNew {
+            await invite()
+        }
         screen.say(
             Style.dim(
                 "space: play/pause · arrows: seek · Enter: chat · i: invite · ?: all keys · q: quit"
@@ -33,12 +40,15 @@ extension Watcher {
     /// Prints the party's invitation, and opens one if there is none.
     func invite() async {
         do {
-            // A room made for the film ends with it; another room outlasts its guests' visit.
-            let lifetime: Duration = .seconds(place.isNew ? 12 * 3600 : 600)
+            let open: Invite? = await place.room.invites.first { $0.code == printedInvite?.code }
             let invite: Invite =
-                if let open = await place.room.invites.first { open } else {
-                    try await place.room.invite(uses: Limits.members - 1, lifetime: lifetime)
+                if let open { open } else {
+                    try await place.room.invite(
+                        uses: Limits.members - 1,
+                        lifetime: .seconds(12 * 3600)
+                    )
                 }
+            printedInvite = invite
             let isShared: Bool = plan.shares || films.isStreaming
             let command: String = isShared ? "huddle watch" : "huddle watch FILE"
             screen.say(
@@ -85,7 +95,7 @@ extension Watcher {
             switch update {
             case .view(let view): leader = view.leader
             // Not renewed by itself: whoever guesses would get as many tries as they like.
-            case .inviteBurned(_, let reason):
+            case .inviteBurned(let slot, let reason) where slot == printedInvite?.slot:
                 screen.note("the code is no longer valid: \(reason); press i for a new one")
             case .left: ending.end(ExitCode.success)
             default: break

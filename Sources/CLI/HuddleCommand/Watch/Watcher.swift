@@ -37,6 +37,8 @@ final class Watcher {
     var errors = ReportedErrors()
     /// Shows the film to the desktop, once there is one.
     var desktop: Desktop?
+    /// The invitation that this viewer has printed.
+    var printedInvite: Invite?
     /// Who leads the room just now.
     var leader: NodeID?
     /// What the player has on, as the session calls it.
@@ -120,6 +122,9 @@ final class Watcher {
             )
         }
         ending.followSignals()
+        let home: Task<Void, Never> = Task {
+            if await place.serveHome() { ending.end(ExitCode.success) }
+        }
         let hashing: Task<Void, Never> = Task {
             do throws(Failure) {
                 try await share(programme.items.indices.prefix(1), showsProgress: true)
@@ -155,7 +160,7 @@ final class Watcher {
             },
         ]
         let code = await end.value
-        for task in tasks { task.cancel() }
+        for task in tasks + [home] { task.cancel() }
         input.end()
         let departure: String? = await place.departure()
         if let departure { screen.note(departure, style: .yellow) }

@@ -26,17 +26,47 @@ final class PlaybackBridge {
 
     init(feeds: [EventFeed]) { self.feeds = feeds }
 
-    /// Takes part for as long as somebody has a player, until the task is cancelled.
-    func run(in room: Room) async {
+    /// Takes part in a film's room for as long as somebody has a player, until the task is cancelled.
+    func run(in film: Room) async {
         repeat {
-            for session in await room.sessions
-            where await room.node.activity(of: session.id) == "huddle.\(SharedFilms.sessionName)" {
-                guard await firstViewer(in: session) != nil,
-                    let sharing = try? await FileSharing(SharedFilms.sessionName, in: room)
-                else { continue }
-                await follow(sharing)
-            }
+            _ = await followViewers(in: film)
         } while (try? await Task.sleep(for: .milliseconds(200))) != nil
+    }
+
+    /// Takes part in each film that the members of a lasting room watch, with a further node.
+    func visitFilms(of room: Room, as configuration: NodeConfiguration) async {
+        repeat {
+            guard await hasViewers(room), let node = try? await Node.start(configuration) else {
+                continue
+            }
+            let lobby: FilmLobby? = try? await FilmLobby(in: room)
+            let film: Room? = try? await lobby?.enter(with: node)
+            await lobby?.leave()
+            // The first viewer opens its player only after it has created the room.
+            for _ in 0..<50 {
+                guard let film, await !followViewers(in: film),
+                    (try? await Task.sleep(for: .milliseconds(200))) != nil
+                else { break }
+            }
+            await node.stop()
+        } while (try? await Task.sleep(for: .milliseconds(200))) != nil
+    }
+
+    private func hasViewers(_ room: Room) async -> Bool {
+        for session in await room.sessions
+        where await room.node.activity(of: session.id) == "huddle.\(SharedFilms.sessionName)" {
+            if await firstViewer(in: session) != nil { return true }
+        }
+        return false
+    }
+
+    /// Returns when the last viewer has gone, or `false` at once if there is none.
+    private func followViewers(in film: Room) async -> Bool {
+        guard await hasViewers(film),
+            let sharing = try? await FileSharing(SharedFilms.sessionName, in: film)
+        else { return false }
+        await follow(sharing)
+        return true
     }
 
     func media(_ id: String) throws(HTTPError) -> BrowserFilm {

@@ -23,9 +23,11 @@ final class GatewayNode {
         get async { await ![.connecting, .joined].contains(room.node.status.phase) }
     }
 
+    /// Joins a room, which is a film's own if `isForFilm`, and otherwise a lasting one.
     init(
         name: String,
         invitation: WebSite.ProgramInvitation,
+        isForFilm: Bool,
         folder: FilePath,
         socket: String,
         playback: PlaybackBridge
@@ -54,7 +56,11 @@ final class GatewayNode {
             await node.stop()
             throw error
         }
-        tasks = [Task { await playback.run(in: room) }, Task { await publishGuests() }]
+        let films: Task<Void, Never> = Task { [configuration] in
+            guard isForFilm else { return await playback.visitFilms(of: room, as: configuration) }
+            await playback.run(in: room)
+        }
+        tasks = [films, Task { await publishGuests() }]
     }
 
     private func publishGuests() async {

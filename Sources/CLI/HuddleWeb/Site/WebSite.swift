@@ -22,6 +22,7 @@ package final class WebSite {
     private let host: NodeMonitor
     private let feeds: [EventFeed]
     private let gatewaySocket: String
+    private let isForFilm: Bool
     private var owner: Listener?
     private var guests: Listener?
     private var gateway: GatewayNode?
@@ -31,7 +32,7 @@ package final class WebSite {
 
     /// Starts to listen.
     ///
-    /// `socket` is the control socket of the host's node, which the owner's page shows.
+    /// `socket` is the control socket of the host's node, which the owner's page shows; the site of a film has none.
     /// Uploads are saved in `downloads`, and `onUpload` gets a sentence about each.
     package init(
         socket: String?,
@@ -46,6 +47,7 @@ package final class WebSite {
             lifetime, SharedTokens(lifetime: lifetime), FileSpool(in: places, downloads: downloads)
         )
         gatewaySocket = "\(places.runtime)/web-\(getpid()).sock"
+        isForFilm = socket == nil
         host = NodeMonitor(socket: socket ?? "", isForOwner: true)
         let guestMonitor: NodeMonitor = NodeMonitor(socket: gatewaySocket, isForOwner: false)
         feeds = [host.feed, guestMonitor.feed]
@@ -161,6 +163,7 @@ package final class WebSite {
             gateway = try await GatewayNode(
                 name: name,
                 invitation: invite(),
+                isForFilm: isForFilm,
                 folder: spool.folder,
                 socket: gatewaySocket,
                 playback: playback
