@@ -78,10 +78,11 @@ struct SystemServiceTests {
                 eval "exec env -i NOTIFY_SOCKET=/run/notify $(setting Environment) \
                     setpriv --reuid $account --regid $group --init-groups --no-new-privs $(setting ExecStart)"
             ) >&2 & node=$!
-            eventually 'grep waiting /run/notices'
-            ! grep READY /run/notices || false
-            peer up --detach --accept all >&2
+            # The boot goes on without the inviter.
             eventually 'grep READY=1 /run/notices'
+            eventually 'grep "^STATUS=waiting for the inviter" /run/notices'
+            peer up --detach --accept all >&2
+            eventually 'grep "^STATUS=room office: primary; 2 of 2" /run/notices'
 
             member huddle values set topic tea >&2
             member huddle lock job -- true
@@ -99,6 +100,8 @@ struct SystemServiceTests {
 
             key=/var/lib/huddle/data/huddle/identity.key
             test -f $key
+            [ "$(member huddle keys path)" = $key ]
+            refused "system's node" member huddle keys new
             [ -z "$(member find /var/lib/huddle -type f -readable 2>/dev/null)" ]
             member ln -s $key link
             refused 'ermission denied' member huddle send link
@@ -117,13 +120,23 @@ struct SystemServiceTests {
             [ "$(stat -c %u /run/home7000/inbox/slides/part/first)" = 7000 ]
             diff -r /run/slides /run/home7000/inbox/slides
 
+            member huddle web --json >/run/web &
+            eventually 'grep url /run/web'
+            python3 -c 'if 1:
+                import json, urllib.request
+                link = json.load(open("/run/web"))["url"]
+                opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+                opener.open(urllib.request.Request(link + "upload/photo", b"smile", method="POST"))'
+            eventually 'grep smile /run/peer/downloads/photo'
+
             kill $node
             code=0; wait $node || code=$?
             [ $code = $(setting SuccessExitStatus) ]
             eventually 'grep STOPPING /run/notices'
-            cut -d' ' -f1 /run/notices | uniq
+            HUDDLE_SOCKET=/run/huddle/node.sock refused 'systemctl start huddle' huddle up --detach
+            grep -v ^STATUS /run/notices | uniq
             """#
         )
-        #expect(notices == "STATUS=waiting\nREADY=1\nSTATUS=service\nSTOPPING=1\n")
+        #expect(notices == "READY=1\nSTOPPING=1\n")
     }
 }

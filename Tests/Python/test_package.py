@@ -1,11 +1,14 @@
 """Values, members, faults, the fixture, and the README's examples."""
 
+import contextlib
 import os
 import re
 import signal
+import sqlite3
 import subprocess
 import sys
 import tempfile
+import threading
 from pathlib import Path
 
 import pytest
@@ -177,8 +180,31 @@ def test_a_fault_that_would_do_nothing_is_refused(mesh):
     assert not hasattr(ada, "cut") and not hasattr(huddle.aio.Node, "cut") and ada.faults() == []
     with pytest.raises(ValueError):
         mesh.start("cy", policy="available")
-    with pytest.warns(RuntimeWarning, match="no field 'colour'"):
+    with pytest.raises(huddle.HuddleError, match="no field 'colour'"):
         ada.request("fault.list", colour="red")
+
+
+def test_a_revision_of_none_is_refused_and_changes_nothing(mesh):
+    ada, = mesh.start("ada")
+    ada.values.set("k", "first")
+    with pytest.raises(TypeError, match="if_absent"):
+        ada.values.set("k", "second", if_revision=None)
+    with pytest.raises(TypeError, match="if_absent"):
+        ada.values.delete("k", if_revision=None)
+    assert ada.values.get("k").text == "first"
+
+
+def test_a_write_waits_for_a_backup_tool_that_holds_the_database(mesh):
+    ada, = mesh.start("ada")
+    ada.values.set("k", "first")
+    path, = Path(ada.status()["node"]["keyFile"]).parents[2].glob("state/huddle/rooms/*.db")
+    with contextlib.closing(sqlite3.connect(path, check_same_thread=False)) as tool:
+        tool.execute("BEGIN IMMEDIATE")
+        release = threading.Timer(1, tool.rollback)
+        release.start()
+        ada.values.set("k", "second")
+        release.join()
+    assert "storeFailure" not in ada.status()
 
 
 @pytest.mark.parametrize("fault", ["loss", "cut"])

@@ -205,6 +205,14 @@ package func overwriteArguments() {
     }
 }
 
+/// Takes the rights of other users away from the file that standard output leads to, if it leads to one.
+package func makeOutputPrivate() {
+    var status: stat = stat()
+    guard unsafe fstat(1, &status) == 0, status.st_mode & S_IFMT == S_IFREG else { return }
+    // This fails only for another user's file, whose owner has chosen who may read it.
+    _ = fchmod(1, status.st_mode & S_IRWXU)
+}
+
 /// Runs `body` while the terminal shows nothing of what is typed.
 package func withoutEcho<Result>(_ body: () -> Result) -> Result {
     var before = termios()

@@ -86,6 +86,9 @@ package actor Daemon: LoopActor {
         return Client(link: link, router: router, node: services.node, gate: services.gate)
     }
 
+    /// Returns what the operation `status` does.
+    package func status() async -> Status { await services.status.status() }
+
     /// Reports that the node has entered its room at startup, or has given that up.
     package func didEnterRoom() async {
         await services.tasks.run { [node, gate = services.gate] in

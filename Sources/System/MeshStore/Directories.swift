@@ -16,6 +16,8 @@ package struct Directories: Hashable, Sendable {
     /// `$XDG_CACHE_HOME/huddle`, else `~/.cache/huddle`.
     package var cache: String
     /// `$XDG_RUNTIME_DIR/huddle`, else `/run/user/UID/huddle` if there is one, else `/tmp/huddle-UID`.
+    ///
+    /// `/run/user/UID` exists only during a login, so a node that listens in `/tmp` keeps that place.
     package var runtime: String
 
     /// The absolute path that `HUDDLE_HOME` names, if it is set.
@@ -35,9 +37,13 @@ package struct Directories: Hashable, Sendable {
     /// needed.
     package init?() {
         let user = linux_effective_user()
+        let isInTemporary: Bool =
+            fileStatus(at: "/tmp/huddle-\(user)/node.sock") != nil
+            && fileStatus(at: "/run/user/\(user)/huddle/node.sock") == nil
+            && Self.isOwn("/tmp/huddle-\(user)", user)
         self.init(
             user: user,
-            hasRuntimeDirectory: Self.isOwn("/run/user/\(user)", user),
+            hasRuntimeDirectory: !isInTemporary && Self.isOwn("/run/user/\(user)", user),
             variable: { name in
                 switch name {
                 case "HUDDLE_HOME": Self.nodeHome
@@ -71,9 +77,12 @@ package struct Directories: Hashable, Sendable {
         self.data = data
         self.state = state
         self.cache = cache
+        let standard: String = "/run/user/\(user)"
         let given =
-            home.map { "\($0)/run" } ?? absolute("XDG_RUNTIME_DIR")
-            ?? (hasRuntimeDirectory ? "/run/user/\(user)" : nil)
+            home.map { "\($0)/run" } ?? absolute("XDG_RUNTIME_DIR").flatMap {
+                $0 == standard ? nil : $0
+            }
+            ?? (hasRuntimeDirectory ? standard : nil)
         runtime = given.map { "\($0)/huddle" } ?? "/tmp/huddle-\(user)"
     }
 

@@ -7,7 +7,7 @@ import MeshWire
 /// thread, where nothing else runs.
 package final class ControlClient {
     /// Where the packaged service listens.
-    private static let systemSocket: String = "/run/huddle/node.sock"
+    package static let systemSocket: String = "/run/huddle/node.sock"
 
     private let socket: UnixClient
     package let path: String

@@ -28,9 +28,9 @@ let commandTable: [CommandSpecification] = [
         summary: "play video or audio in sync with others",
         discussion: [
             "Each viewer needs mpv, and a copy of the file or a URL unless another viewer uses --share. "
-                + "Without --join, the "
-                + "command joins the room of your running node, or creates a room and prints an "
-                + "invitation code. Play, pause, seek and speed changes apply to all viewers. "
+                + "Each film has a room of its own. "
+                + "The members of your running node's room enter it without a code, and others with "
+                + "--join and the code that the command prints. Play, pause, seek and speed changes apply to all viewers. "
                 + "Several files, a folder or an M3U or PLS file form a playlist; an item that no viewer "
                 + "can play is skipped. Press ? for the keys.",
             "With --wait-for, the group waits while a viewer is buffering (stall), playing an "
@@ -123,6 +123,8 @@ let commandTable: [CommandSpecification] = [
                 + "With --join-file it waits until the "
                 + "inviter is there. If the node already runs that way it exits with 0, and otherwise "
                 + "with 2, naming the options that differ.",
+            "The node remembers --interface, --loopback and --accept none for its later starts. "
+                + "To end such a limit, give --interface all or --accept ask.",
             "See 'huddle fault --help' for the syntax of --fault.",
         ],
         examples: [
@@ -190,11 +192,12 @@ let commandTable: [CommandSpecification] = [
                 + "restart, but the code does not. A node can have 64 open.",
             "--list shows a used invitation as 'retry only' while its guest may still need it.",
         ],
-        examples: ["huddle invite --uses 20 --expires 2h"],
+        examples: ["huddle invite --uses 20 --expires 2h --link-file link.txt"],
         options: [
             .value("--uses", "N", "the number of guests, up to 1000 (default: 1)"),
             .value("--expires", "TIME", "how long it lasts, up to 30d (default: 10min)"),
             .flag("--temporary", "its guests are members only while they run, as containers are"),
+            .value("--link-file", "FILE", "save the link in a file that only you can read"),
             .flag("--link", "print only the link"),
             .flag("--code", "print only the code"),
             .flag("--wait", "wait until all guests have joined"),

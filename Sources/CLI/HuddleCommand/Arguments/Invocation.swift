@@ -20,6 +20,9 @@ struct Invocation: Sendable {
         values[option.name, default: []].append(value)
     }
 
+    /// Replaces the values of an option; `nil` removes it.
+    mutating func set(_ name: String, to new: [String]?) { values[name] = new }
+
     /// Whether the option `name` was given.
     func has(_ name: String) -> Bool { values[name] != nil }
 

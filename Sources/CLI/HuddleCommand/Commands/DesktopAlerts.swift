@@ -6,12 +6,12 @@ import Synchronization
 
 /// Shows a node's new offers and invitations as desktop notifications, and passes the answers back.
 final class DesktopAlerts: Sendable {
-    private let socket: String
+    private let socket: @Sendable () -> String
     private let notifier: Notifier = Notifier()
     /// The senders whose offers have a notification with actions.
     private let asking: Mutex<Set<String>> = Mutex([])
 
-    init(socket: String) { self.socket = socket }
+    init(socket: @escaping @Sendable () -> String) { self.socket = socket }
 
     func show(_ notice: NoticeInfo) {
         guard notice.invitesTo != nil else { return }
@@ -47,7 +47,7 @@ final class DesktopAlerts: Sendable {
 
     /// Answers those of the offers that the user has not answered in another way.
     private func answer(_ ids: [String], isAccepted: Bool) {
-        let list: FileList? = try? ControlClient(path: socket).ask(.listFiles(ids: ids)).decode()
+        let list: FileList? = try? ControlClient(path: socket()).ask(.listFiles(ids: ids)).decode()
         ask(
             (list?.files ?? []).filter { $0.state == .offered }.map {
                 isAccepted ? .acceptFile(file: $0.id) : .declineFile(file: $0.id)
@@ -57,7 +57,7 @@ final class DesktopAlerts: Sendable {
 
     private func ask(_ requests: [Request]) {
         for request in requests {
-            do { try ControlClient(path: socket).ask(request) } catch {
+            do { try ControlClient(path: socket()).ask(request) } catch {
                 Terminal.log("huddle: \(error.message.printable)")
                 notifier.post("failure", summary: "Huddle", body: error.message.printable)
             }

@@ -36,7 +36,7 @@ enum DoctorCommand {
         let names: Set<String>? = status?.node.interfaces.map(Set.init)
         let interfaces: [Interface] = HostNetwork(names: names).external
         if status?.node.isLoopback == true {
-            let fix: String = "to reach other machines, start it without --loopback"
+            let fix: String = "to reach other machines, start it with --interface all"
             findings.append(
                 Finding("interfaces", "the node uses loopback only", .warning, fix: fix)
             )
@@ -185,10 +185,10 @@ enum DoctorCommand {
         guard bytes < wanted else { return Finding("buffers", "\(bytes >> 10) KiB granted") }
         return Finding(
             "buffers",
-            "\(bytes >> 10) of \(wanted >> 10) KiB granted, which can slow large transfers",
+            "\(bytes >> 10) of \(wanted >> 10) KiB granted: the kernel has capped them, which can slow large transfers",
             .warning,
             fix:
-                "sudo sysctl -w net.core.rmem_max=\(wanted) net.core.wmem_max=\(wanted), then restart the node"
+                "sudo sysctl -w net.core.rmem_max=\(wanted) net.core.wmem_max=\(wanted), also in /etc/sysctl.d, then restart the node"
         )
     }
 

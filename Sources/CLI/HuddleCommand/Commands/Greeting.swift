@@ -26,6 +26,8 @@ struct Greeting: Codable, Sendable {
     var waitingFor: [String]?
     /// The stored room that a new one has displaced.
     var previousRoom: String?
+    /// The options of an earlier start that still narrow access.
+    var remembered: [String]?
 
     /// The greeting of a node that was running already.
     init(_ status: Status) {
@@ -74,6 +76,9 @@ struct Greeting: Codable, Sendable {
             }
         } else {
             lines.append("  not in a room; join one with 'huddle join CODE'")
+        }
+        if let remembered {
+            lines.append("  as before: \(remembered.joined(separator: " ").printable)")
         }
         for missing in waitingFor ?? [] {
             lines.append("  \(Style.yellow("warning")) waiting for \(missing.printable)")

@@ -32,7 +32,14 @@ enum InviteCommand {
         let temporary: Bool? = invocation.has("--temporary") ? true : nil
         let reply = try client.ask(.openInvite(uses: uses, seconds: seconds, temporary: temporary))
         let answer: InviteInfo = try reply.decode()
-        if invocation.wantsJSON {
+        let file: String? = invocation.value("--link-file")
+        if let file { try save(answer, to: file, client) } else { makeOutputPrivate() }
+        if let file {
+            let text: String = "saved a link for \(guests(answer)) in \(file.printable)"
+            Terminal.print(
+                invocation.wantsJSON ? JSON.record(["file": .string(file)]).description : text
+            )
+        } else if invocation.wantsJSON {
             Terminal.print(reply.json)
         } else if invocation.has("--link") {
             Terminal.print(answer.link.printable)
@@ -53,10 +60,31 @@ enum InviteCommand {
         return ExitCode.success
     }
 
+    /// Writes a link to a private file, and closes its invitation if that fails.
+    private static func save(
+        _ invite: InviteInfo,
+        to path: String,
+        _ client: ControlClient
+    ) throws(Failure) {
+        do {
+            try BackupCommands.write(Array((invite.link + "\n").utf8), to: path)
+        } catch {
+            _ = try? client.ask(.closeInvites(slot: invite.slot))
+            throw error
+        }
+    }
+
+    private static func guests(_ invite: InviteInfo) -> String {
+        let uses: Int = invite.usesLeft ?? 1
+        return uses == 1 ? "one guest" : "\(uses) guests"
+    }
+
     private static func checkOptions(_ invocation: Invocation) throws(Failure) {
         let exclusive: [[String]] =
-            [["--code", "--link"], ["--list", "--close", "--revoke", "--uses"]]
-            + ["--expires", "--temporary"].map { ["--list", "--close", "--revoke", $0] }
+            [["--code", "--link", "--link-file"], ["--list", "--close", "--revoke", "--uses"]]
+            + ["--expires", "--temporary", "--link-file"].map {
+                ["--list", "--close", "--revoke", $0]
+            }
         guard
             let given = exclusive.map({ $0.filter(invocation.has) }).first(where: { $0.count > 1 })
         else { return }
@@ -124,7 +152,7 @@ enum InviteCommand {
         Terminal.print("    huddle join \(Style.bold(invite.code.printable))")
         Terminal.print()
         Terminal.print(
-            "The invitation admits \(uses == 1 ? "one guest" : "\(uses) guests"), who can also use this link:"
+            "The invitation admits \(guests(invite)), who can also use this link:"
         )
         Terminal.print()
         // A shell takes '&' and '?' for its own.

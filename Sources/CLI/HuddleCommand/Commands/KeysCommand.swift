@@ -9,13 +9,18 @@ import MeshWire
 enum KeysCommand {
     @MainActor
     static func run(_ invocation: Invocation) async throws(Failure) -> Int32 {
-        let path = try ControlSocketPath.places().keyFile
+        let service: Status.Process? = try service(invocation)
+        let path: String =
+            if let file = service?.keyFile { file } else { try ControlSocketPath.places().keyFile }
         switch invocation.operands.first {
         case "path"?:
             try expect(invocation, count: 1)
             report(invocation, ["path": .string(path)], path)
         case "new"?:
             try expect(invocation, count: 1)
+            guard service == nil else {
+                throw Failure("keyFile", "the system's node has its identity in \(path.printable)")
+            }
             let identity = try make(path)
             let fingerprint = identity.nodeID.fingerprint
             let text =
@@ -24,9 +29,7 @@ enum KeysCommand {
         case "verify"?: return try verify(invocation)
         default:
             // A service's key file is not this account's to read.
-            if let client = try? invocation.connect(), try client.isSharedService() {
-                let fingerprint: String = try client.ask(.status).decode(Status.self).node
-                    .fingerprint
+            if let fingerprint = service?.fingerprint {
                 report(
                     invocation,
                     ["fingerprint": .string(fingerprint)],
@@ -40,6 +43,14 @@ enum KeysCommand {
             report(invocation, ["fingerprint": .string(fingerprint), "path": .string(path)], text)
         }
         return ExitCode.success
+    }
+
+    /// Returns the node that the command addresses, if that is another account's service.
+    private static func service(_ invocation: Invocation) throws(Failure) -> Status.Process? {
+        guard let client = try? invocation.connect(), try client.isSharedService() else {
+            return nil
+        }
+        return try client.ask(.status).decode(Status.self).node
     }
 
     private static func expect(_ invocation: Invocation, count: Int) throws(Failure) {

@@ -14,7 +14,12 @@ import MeshStore
 /// `huddle up`: runs a node, in the foreground or detached.
 enum UpCommand {
     @MainActor
-    static func run(_ invocation: Invocation) async throws(Failure) -> Int32 {
+    static func run(_ given: Invocation) async throws(Failure) -> Int32 {
+        let limits: RememberedLimits = try RememberedLimits(
+            given,
+            places: ControlSocketPath.places()
+        )
+        let invocation: Invocation = limits.invocation
         if let parent: Int32 = try invocation.number("--parent", in: 1...Int32.max) {
             guard ProcessHardening.endWithParent(parent) else { return ExitCode.failure }
         }
@@ -27,14 +32,17 @@ enum UpCommand {
         configuration.isServer = role.isServer
         // The node writes for its clients, and each of them sends its own fences.
         configuration.inheritedFences = []
+        // A node that is started again repeats no trial of the last one.
+        configuration.faultSeed = .random(in: .min ... .max)
         var tries: Int = 0
         while true {
             if let greeting = try useRunningNode(invocation, role) {
                 return show(greeting, invocation)
             }
+            try refuseSystemSocket(invocation)
             do throws(Failure) {
-                guard !invocation.has("--detach") else { return try Detached.start(invocation) }
-                return try await serve(invocation, configuration, network, role)
+                guard !invocation.has("--detach") else { return try Detached.start(given) }
+                return try await serve(limits, configuration, network, role)
             } catch {
                 try Readiness(invocation)?.tell(error.json)
                 // Another run of the same command was quicker, or the last node is still stopping.
@@ -62,6 +70,19 @@ enum UpCommand {
         }
         try role.check(against: client.ask(.status).decode())
         return try file.join(through: client, at: invocation.peerAddresses())
+    }
+
+    /// Throws if a node with this account's files would take the place of the system's.
+    private static func refuseSystemSocket(_ invocation: Invocation) throws(Failure) {
+        let path: String = try ControlSocketPath.path(invocation)
+        guard path == ControlClient.systemSocket, !invocation.has("--group") else { return }
+        throw Failure(
+            "systemNode",
+            "\(path) is the socket of the system's node, which systemd runs",
+            hint:
+                "run 'systemctl start huddle', or unset HUDDLE_SOCKET to start a node of your own",
+            exit: ExitCode.usage
+        )
     }
 
     private static func show(_ greeting: Greeting, _ invocation: Invocation) -> Int32 {
@@ -109,6 +130,11 @@ enum UpCommand {
         if case .file? = try? folder.kind() {
             throw .usage("--accept-dir: \(folder) is a file, not a folder", command: "up")
         }
+        if invocation.has("--accept-dir"), (try? folder.kind()) != nil,
+            let reason = whyNotWritable("\(folder)")
+        {
+            throw .usage("--accept-dir: cannot write to \(folder): \(reason)", command: "up")
+        }
         return AcceptPolicy(
             mode: try invocation.choice("--accept", AcceptPolicy.Mode.init) ?? .ask,
             folder: folder
@@ -149,11 +175,12 @@ enum UpCommand {
 
     @MainActor
     private static func serve(
-        _ invocation: Invocation,
+        _ limits: RememberedLimits,
         _ configuration: NodeConfiguration,
         _ network: LateNetwork,
         _ role: ServerRole
     ) async throws(Failure) -> Int32 {
+        let invocation: Invocation = limits.invocation
         let node: Node
         do {
             node = try await Node.start(configuration)
@@ -166,7 +193,11 @@ enum UpCommand {
         }
         let ending = Ending()
         let startup: Startup = Startup(isDetached: invocation.has("--ready-descriptor"))
-        let path = try ControlSocketPath.path(invocation)
+        let firstPath: String = try ControlSocketPath.path(invocation)
+        // The default place changes at a logout.
+        let path: @Sendable () -> String = {
+            (try? ControlSocketPath.path(invocation)) ?? firstPath
+        }
         if Directories.nodeHome != nil { makeDirectories(configuration.places.runtime) }
         let server: ControlServer
         var greeting: Greeting
@@ -174,6 +205,7 @@ enum UpCommand {
         defer { withExtendedLifetime(metrics) {} }
         do throws(Failure) {
             try role.save()
+            try limits.save()
             if let address = try invocation.address("--metrics") {
                 metrics = try MetricsServer(address, controlSocket: path)
             }
@@ -196,8 +228,9 @@ enum UpCommand {
             services.leftRooms = LeftRooms(configuration.places)
             services.group = try group(invocation)
             services.onDown = { ending.end(ExitCode.success) }
-            server = try ControlServer(node: node, path: path, configuration: services)
+            server = try ControlServer(node: node, path: path(), configuration: services)
             try await server.start()
+            startup.report(server.daemon)
             greeting = try await RoomEntrance(
                 invocation: invocation,
                 node: node,
@@ -211,6 +244,7 @@ enum UpCommand {
             }.enter()
             try await role.checkMembership(of: node)
             greeting.waitingFor = network.missing.isEmpty ? nil : network.missing
+            greeting.remembered = limits.recalled.isEmpty ? nil : limits.recalled
             network.dialWhenResolved(with: node)
             await node.finishSaving()
             greeting.storeFailure = await node.storeFailure
@@ -228,8 +262,7 @@ enum UpCommand {
             await node.stop()
             throw error
         }
-        startup.finish()
-        startup.announce(greeting)
+        await startup.finish(server.daemon)
         ending.followSignals()
         PowerMonitor.start(
             willSuspend: { await node.prepareForSleep() },
@@ -244,7 +277,7 @@ enum UpCommand {
         } else if invocation.wantsJSON {
             Terminal.print(JSON(encoding: greeting).description)
         } else {
-            Terminal.print(greeting.text(isForeground: true))
+            Terminal.print(greeting.text(isForeground: !startup.isService))
         }
         let code = await ending.wait()
         startup.announceStop()

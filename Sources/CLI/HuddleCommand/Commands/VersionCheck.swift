@@ -11,7 +11,8 @@ struct VersionCheck {
         guard !Self.isOwn(status.node) else { return nil }
         return (
             "the running node has version \(version), and this program has version \(Usage.version)",
-            "run 'huddle down' and 'huddle up --detach'"
+            status.node.isShared
+                ? "run 'systemctl restart huddle'" : "run 'huddle down' and 'huddle up --detach'"
         )
     }
 

@@ -32,6 +32,26 @@ struct Metrics {
             "1 if writes wait for the primary side.",
             status.room?.suspended == nil ? 0 : 1
         )
+        gauge(
+            "primary",
+            "1 if this node is on the primary side.",
+            status.room?.isPrimary == true ? 1 : 0
+        )
+        gauge(
+            "catching_up",
+            "1 while a large state is on its way to or from this node.",
+            status.room?.transfer == nil ? 0 : 1
+        )
+        gauge(
+            "store_failing",
+            "1 if this node cannot store the room.",
+            status.storeFailure == nil ? 0 : 1
+        )
+        gauge(
+            "stale",
+            "1 if this node's stored state may be outdated.",
+            status.isStale == true ? 1 : 0
+        )
         gauge("conflicts", "Conflicts that are not acknowledged.", status.room?.conflicts ?? 0)
         gauge("sessions", "Active sessions.", status.sessions.count)
     }

@@ -7,10 +7,11 @@ import MeshWire
 struct MetricsServer {
     private let server: HTTPServer
 
-    init(_ address: SocketAddress, controlSocket: String) throws(Failure) {
+    init(_ address: SocketAddress, controlSocket: @escaping @Sendable () -> String) throws(Failure)
+    {
         do {
             server = try HTTPServer(address, idleSeconds: 10) {
-                .response(Self.respond(to: $0, controlSocket: controlSocket))
+                .response(Self.respond(to: $0, controlSocket: controlSocket()))
             }
         } catch {
             throw Failure("metrics", "cannot serve metrics: \(error.message)")

@@ -25,14 +25,20 @@ _fork_lock = threading.RLock()
 
 def default_path() -> str:
     """Returns the control socket that the `huddle` command would use."""
-    user = os.geteuid()
-    runtime = os.environ.get("XDG_RUNTIME_DIR", "")
+    if path := os.environ.get("HUDDLE_SOCKET"):
+        return path
     if home := os.environ.get("HUDDLE_HOME"):
-        runtime = os.path.join(os.path.abspath(home), "run")
-    if not runtime.startswith("/") and os.access(f"/run/user/{user}", os.W_OK):
-        runtime = f"/run/user/{user}"
-    folder = f"{runtime}/huddle" if runtime.startswith("/") else f"/tmp/huddle-{user}"
-    return os.environ.get("HUDDLE_SOCKET") or f"{folder}/node.sock"
+        return os.path.join(os.path.abspath(home), "run/huddle/node.sock")
+    user = os.geteuid()
+    standard = f"/run/user/{user}"
+    runtime = os.environ.get("XDG_RUNTIME_DIR", "")
+    if runtime.startswith("/") and runtime != standard:
+        return f"{runtime}/huddle/node.sock"
+    # The standard folder exists only during a login, so a node that listens in /tmp keeps that place.
+    usual = f"{standard}/huddle/node.sock"
+    temporary = f"/tmp/huddle-{user}/node.sock"
+    is_in_temporary = os.path.exists(temporary) and not os.path.exists(usual)
+    return usual if os.access(standard, os.W_OK) and not is_in_temporary else temporary
 
 
 def _is_group_service(path: str, owner: int) -> bool:
