@@ -228,7 +228,7 @@ struct LogWriter: Sendable {
                 + min(Timeout.retriedByte * write.byteCount, Timeout.longestWriteRetry)
         switch outcome {
         case .stored: synced = mark
-        case .rolledBack: rolledBack = (write, mark)
+        case .rolledBack: rolledBack = (postponingSnapshot(write), mark)
         case .failed:
             // The retry replaces all of the disk's contents.
             hashes = []
@@ -236,6 +236,20 @@ struct LogWriter: Sendable {
             pages = nil
         }
         return true
+    }
+
+    /// Returns a write without the pages of a snapshot that only shortens the log, and gives that snapshot up.
+    ///
+    /// A full disk may have space for many entries, but not for a second copy of the state.
+    private mutating func postponingSnapshot(_ write: StorageWrite) -> StorageWrite {
+        guard !write.hasOnlyPages, let pending = snapshot.take() else { return write }
+        assert(write.snapshots == nil && !write.replacesAll)
+        pages?.discardUnfinished()
+        bytesUntilSnapshot = max(limits.snapshotSpacing, pending.pages.byteCount)
+        signaturesSinceSnapshot = 0
+        var entries: StorageWrite = write
+        entries.pages = []
+        return entries
     }
 }
 

@@ -4,6 +4,8 @@ import MeshWire
 struct PageLedger: Sendable {
     private var ids: [Digest: Int] = [:]
     private var garbage: [Int] = []
+    /// The pages that were added for a snapshot that is not complete.
+    private var unfinished: [Digest] = []
     private var nextID: Int = 0
 
     var hasGarbage: Bool { !garbage.isEmpty }
@@ -18,6 +20,7 @@ struct PageLedger: Sendable {
     mutating func add(_ page: any Page) -> StoredPage? {
         guard ids[page.digest] == nil else { return nil }
         ids[page.digest] = nextID
+        unfinished.append(page.digest)
         defer { nextID &+= 1 }
         return StoredPage(id: nextID, bytes: page.bytes)
     }
@@ -30,6 +33,12 @@ struct PageLedger: Sendable {
             garbage.append(id)
         }
         garbage.sort(by: >)
+        unfinished = []
+    }
+
+    /// Turns the pages that were added since the last complete snapshot into garbage.
+    mutating func discardUnfinished() {
+        garbage += exchange(&unfinished, with: []).compactMap { ids.removeValue(forKey: $0) }
     }
 
     mutating func takeGarbage(limit: Int) -> [Int] {
