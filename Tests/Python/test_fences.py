@@ -247,7 +247,8 @@ with node.lock("x"):
 
 def test_a_subprocess_writes_under_the_lock_of_the_block_that_started_it(mesh):
     ada, = mesh.start("ada")
-    command = [sys.executable, "-c", f"import huddle; input(); huddle.connect({ada.path!r}).values.set('k', 'late')"]
+    program = f"import huddle; input(); huddle.connect({ada.path!r}).values.set('k', 'late')"
+    command = [sys.executable, "-c", program]
 
     def start():
         return subprocess.Popen(command, stdin=subprocess.PIPE, stderr=subprocess.PIPE, text=True)

@@ -239,7 +239,7 @@ class FilmTests(Case):
         (colleague.home / "payroll.csv").write_text("salaries")
         colleague.run("send", "--no-wait", "payroll.csv")
         ada.run("values", "set", "password", "swordfish")
-        payroll = json.loads(until(lambda: "payroll" in (text := ada.run("files", "--json")) and text, "the offer"))
+        payroll, = until(lambda: json.loads(ada.run("files", "--json"))["files"], "the offer")
         host = ada.watch(self.world.film("film.mp4"), "--share", "--web", "--guest-port", "0")
         link = host.event("guestURL")["guestURL"]
         guest = Browser(self.world, link, "Dana")
@@ -254,5 +254,5 @@ class FilmTests(Case):
         page = guest.evaluate("document.body.textContent")
         for secret in "payroll", "swordfish", "merger", "bernadette", "office":
             self.assertNotIn(secret, page)
-        self.assertEqual(fetch(join(link, "Eve") + "files/" + payroll["files"][0]["id"])[0], 404)
+        self.assertEqual(fetch(join(link, "Eve") + "files/" + payroll["id"])[0], 404)
         self.assertNotIn("photo", colleague.run("files"))

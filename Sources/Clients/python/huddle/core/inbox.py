@@ -113,8 +113,8 @@ class Inbox:
 
     def _note_gap(self, cause: str) -> None:
         self.gaps += 1
-        logging.getLogger("huddle").warning("huddle: the subscription to %r may have missed messages, because %s",
-                                            self._channel, cause)
+        logging.getLogger("huddle").warning(
+            "huddle: the subscription to %r may have missed messages, because %s", self._channel, cause)
 
     def _call(self, number: int, payload: bytes, sender: Sender) -> Call:
         # A call that the program keeps must not keep the subscription.

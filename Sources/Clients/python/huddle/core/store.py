@@ -48,12 +48,13 @@ class Store:
         """Writes a value and returns its revision; raises `Conflict` if a condition does not hold."""
         content = ({"value": value} if isinstance(value, str)
                    else {"value": view(value).hex(), "encoding": "hex"})
-        response = await self._request("values.set", key=key, session=self._session, ifRevision=_condition(if_revision),
-                                       ifAbsent=if_absent or None, ephemeral=ephemeral or None,
-                                       mergeable=mergeable or None, **content)
+        response = await self._request("values.set", key=key, session=self._session,
+                                       ifRevision=_condition(if_revision), ifAbsent=if_absent or None,
+                                       ephemeral=ephemeral or None, mergeable=mergeable or None, **content)
         return str(response["revision"])
 
-    async def delete(self, key: str, *, if_revision: str | EllipsisType = ..., mergeable: bool = False) -> None:
+    async def delete(self, key: str, *, if_revision: str | EllipsisType = ...,
+                     mergeable: bool = False) -> None:
         """Deletes a value, which must exist."""
-        await self._request("values.delete", key=key, session=self._session, ifRevision=_condition(if_revision),
-                            mergeable=mergeable or None)
+        await self._request("values.delete", key=key, session=self._session,
+                            ifRevision=_condition(if_revision), mergeable=mergeable or None)
