@@ -4,6 +4,8 @@ import MeshWire
 
 /// Measures the link to a peer for a `probe` request.
 struct LinkProbe: Sendable {
+    private static let returnTimeout: Duration = .seconds(3)
+
     let node: Node
     let names: NameService
     let probes: ProbeService
@@ -29,9 +31,7 @@ struct LinkProbe: Sendable {
         try plan.validate()
         let session: Session = try await node.requireRoom().shared
         let wanted: NodeID = try await names.peer(plan.peer)
-        guard
-            let peer = await session.participants.last(where: { $0.node == wanted && $0.isPresent })
-        else {
+        guard let peer = try await participant(wanted, in: session) else {
             throw ControlFailure(
                 "noPeer",
                 "'\(plan.peer)' is away or not in the room's shared session",
@@ -40,5 +40,16 @@ struct LinkProbe: Sendable {
             )
         }
         try await probes.measure(plan, peer: peer, in: session, report: report)
+    }
+
+    /// Waits a little for a peer that is away, because the fault that is to be measured may have just split the room.
+    private func participant(_ peer: NodeID, in session: Session) async throws -> Participant? {
+        let deadline: Instant = node.instant + Self.returnTimeout
+        while node.instant < deadline {
+            let found: Participant? = await session.participants.last { $0.node == peer }
+            if found?.isPresent != false { return found }
+            try await node.pause(for: .milliseconds(50))
+        }
+        return nil
     }
 }
