@@ -84,6 +84,23 @@ struct FilmRoomTests {
         try room[2].eventually(#"grep -q '"name":"two","state":"ready"' three.out"#)
     }
 
+    @Test("members find a film again after the room has dropped its only viewer")
+    func absence() throws {
+        let room = try Household(["ada", "bob"])
+        let first = try watch("one", TestFilm.path, in: room[0])
+        defer { end(first) }
+        try room[0].eventually("huddle status | grep 'films.*ada'")
+        do {
+            first.signal(SIGSTOP)
+            defer { first.signal(SIGCONT) }
+            try room[0].eventually("! huddle status | grep films")
+        }
+        try room[1].eventually("huddle status | grep 'films.*ada'")
+        let second = try watch("two", TestFilm.path, in: room[1])
+        defer { end(second) }
+        try room[1].eventually(#"grep -q '"name":"one","state":"ready"' two.out"#)
+    }
+
     @Test("no process shows the password of a URL among its arguments")
     func arguments() throws {
         let home = try Home()

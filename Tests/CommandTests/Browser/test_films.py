@@ -240,7 +240,9 @@ class FilmTests(Case):
         colleague.run("send", "--no-wait", "payroll.csv")
         ada.run("values", "set", "password", "swordfish")
         payroll, = until(lambda: json.loads(ada.run("files", "--json"))["files"], "the offer")
+        page = colleague.web().links["url"]
         host = ada.watch(self.world.film("film.mp4"), "--share", "--web", "--guest-port", "0")
+        section(page, "film")
         link = host.event("guestURL")["guestURL"]
         guest = Browser(self.world, link, "Dana")
         colleague.run("chat", "merger")

@@ -13,9 +13,11 @@ package struct FilmLobby: Sendable {
     private static let answerTimeout: Duration = .seconds(3)
     private static let entryTimeout: Duration = .seconds(30)
 
+    private let room: Room
     private let session: Session
 
     package init(in room: Room) async throws(HuddleError) {
+        self.room = room
         session = try await room.standingSession(SharedFilms.sessionName)
     }
 
@@ -44,12 +46,14 @@ package struct FilmLobby: Sendable {
         )
     }
 
-    /// Invites the members that ask into the film's room, until the task is cancelled or the session ends.
+    /// Invites the members that ask into the film's room, until the task is cancelled.
     package func admitMembers(to film: Room) async {
-        for await request in await session.messages(on: Self.requestChannel) {
-            guard let invite = try? await film.invite(lifetime: Self.linkLifetime) else { continue }
-            await send(Array(invite.link.utf8), on: Self.linkChannel, to: request.from)
-        }
+        var lobby: FilmLobby? = self
+        repeat {
+            await lobby?.answerRequests(for: film)
+            // The others end the session if its only viewer is out of reach for long.
+            lobby = Task.isCancelled ? nil : try? await FilmLobby(in: room)
+        } while (try? await Task.sleep(for: .milliseconds(250))) != nil
     }
 
     func leave() async { try? await session.leave() }
@@ -59,6 +63,14 @@ package struct FilmLobby: Sendable {
         get async {
             await session.participants.prefix { $0.node != session.node.id }
                 .filter { $0.isPresent && $0.profile.device != .server }
+        }
+    }
+
+    /// Returns when the session ends.
+    private func answerRequests(for film: Room) async {
+        for await request in await session.messages(on: Self.requestChannel) {
+            guard let invite = try? await film.invite(lifetime: Self.linkLifetime) else { continue }
+            await send(Array(invite.link.utf8), on: Self.linkChannel, to: request.from)
         }
     }
 

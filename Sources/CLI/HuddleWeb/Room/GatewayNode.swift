@@ -57,8 +57,11 @@ final class GatewayNode {
             throw error
         }
         let films: Task<Void, Never> = Task { [configuration] in
-            guard isForFilm else { return await playback.visitFilms(of: room, as: configuration) }
-            await playback.run(in: room)
+            guard !isForFilm else { return await playback.run(in: room) }
+            // A film's guests must not learn the name of a member who has only opened the page.
+            var visitor: NodeConfiguration = configuration
+            visitor.name = "a member" + GuestList.gatewaySuffix
+            await playback.visitFilms(of: room, as: visitor)
         }
         tasks = [films, Task { await publishGuests() }]
     }
