@@ -191,6 +191,8 @@ def test_a_revision_of_none_is_refused_and_changes_nothing(mesh):
         ada.values.set("k", "second", if_revision=None)
     with pytest.raises(TypeError, match="if_absent"):
         ada.values.delete("k", if_revision=None)
+    with pytest.raises(TypeError, match="ifAbsent"):
+        ada.request("values.set", key="k", value="second", ifRevision=None)
     assert ada.values.get("k").text == "first"
 
 

@@ -203,7 +203,11 @@ package enum RequestTable {
         case .importValues:
             .importValues(
                 values: fields.require(
-                    fields.list("values", "an array of keys with values", entry),
+                    fields.list(
+                        "values",
+                        "an array of objects with only 'key', 'value', 'encoding' and 'revision'",
+                        entry
+                    ),
                     or: []
                 ),
                 session: fields.text("session"),
@@ -313,6 +317,8 @@ package enum RequestTable {
             value: fields.text("value"),
             encoding: fields.text("encoding")
         )
+        // The values of an export or a list can be imported as they are.
+        _ = fields.text("revision")
         return (try? fields.finish()).map { _ in entry }
     }
 

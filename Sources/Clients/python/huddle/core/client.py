@@ -55,6 +55,10 @@ class Client:
         deadline = self._settings.deadline()
         if op not in WRITES:
             return await self._request(op, fields, deadline)
+        # A field that is None is not sent, which would make the write unconditional.
+        for condition in "ifRevision", "expect":
+            if fields.get(condition, "") is None:
+                raise TypeError(f"{condition} is None; use ifAbsent=True for a key that must not exist")
         fences = Fences()
         while True:
             try:

@@ -13,11 +13,14 @@ if TYPE_CHECKING:
     from types import EllipsisType
 
 
-def _condition(revision: str | EllipsisType) -> str | None:
-    """Returns the field for an `if_revision`, whose default is the ellipsis."""
-    if revision is None:
-        raise TypeError("if_revision is None; use if_absent=True for a key that must not exist, or omit it")
-    return None if revision is ... else revision
+def _condition(revision: str | EllipsisType) -> Line:
+    """Returns the fields for an `if_revision`, whose default is the ellipsis."""
+    if revision is ...:
+        return {}
+    if not isinstance(revision, str):
+        raise TypeError(f"if_revision must be a value's revision, not {type(revision).__name__}; "
+                        "use if_absent=True for a key that must not exist")
+    return {"ifRevision": revision}
 
 
 class Store:
@@ -49,12 +52,12 @@ class Store:
         content = ({"value": value} if isinstance(value, str)
                    else {"value": view(value).hex(), "encoding": "hex"})
         response = await self._request("values.set", key=key, session=self._session,
-                                       ifRevision=_condition(if_revision), ifAbsent=if_absent or None,
-                                       ephemeral=ephemeral or None, mergeable=mergeable or None, **content)
+                                       ifAbsent=if_absent or None, ephemeral=ephemeral or None,
+                                       mergeable=mergeable or None, **content, **_condition(if_revision))
         return str(response["revision"])
 
     async def delete(self, key: str, *, if_revision: str | EllipsisType = ...,
                      mergeable: bool = False) -> None:
         """Deletes a value, which must exist."""
-        await self._request("values.delete", key=key, session=self._session,
-                            ifRevision=_condition(if_revision), mergeable=mergeable or None)
+        await self._request("values.delete", key=key, session=self._session, mergeable=mergeable or None,
+                            **_condition(if_revision))
