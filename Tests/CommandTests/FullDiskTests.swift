@@ -19,14 +19,14 @@ struct FullDiskTests {
             cat /dev/zero >/run/ada/junk && false
             note() { on ada values set note $(printf %016000d $1) >/dev/null; }
             for number in $(seq 2000); do note $number || break; done
-            note 0 && false
+            [ $number -lt 2000 ]
             truncate -s -8000000 /run/ada/junk
             eventually 'note 1'
             for number in $(seq 50); do eventually "note $number"; done
             kill -KILL $(cat /run/ada/.local/share/huddle/identity.key.lock)
             eventually 'on ada up --detach'
             [ $(on ada values get note) = $(printf %016000d 50) ]
-            on ada values list --prefix k | grep -c '^k[0-9]'
+            on ada values list | grep -c '^k[0-9]'
             """#
         )
         #expect(count == "5000\n")

@@ -1,4 +1,3 @@
-import Foundation
 package import Huddle
 package import MeshStore
 
@@ -46,12 +45,7 @@ extension ControlClient {
     ) throws -> FilePath {
         while true {
             let part: [UInt8] = try next(Self.partBytes)
-            let request: Request = .uploadFile(
-                name: name.percentEncoded,
-                data: Data(part).base64EncodedString(),
-                attributes: part.isEmpty ? attributes?.parameters : nil,
-                more: !part.isEmpty
-            )
+            let request: Request = .upload(part, of: name, attributes: attributes)
             let reply: UploadedFile = try ask(request, within: .seconds(60)).decode()
             if part.isEmpty { return FilePath(percentEncoded: reply.path) }
         }

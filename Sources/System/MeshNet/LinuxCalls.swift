@@ -15,6 +15,11 @@ func errorText(_ code: Int32) -> String {
     return String(decoding: text, as: UTF8.self)
 }
 
+/// Writes to standard error in one call, and ignores a failure.
+func writeToStandardError(_ bytes: [UInt8]) {
+    _ = unsafe linux_file_write(2, bytes, Int64(bytes.count))
+}
+
 /// Starts a detached thread called `name` that runs `body`.
 func startThread(name: String, _ body: @escaping @Sendable () -> Void) throws(SystemError) {
     final class Start {

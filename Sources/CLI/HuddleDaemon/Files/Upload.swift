@@ -1,7 +1,7 @@
 import FoundationEssentials
 import Huddle
 import MeshContent
-import MeshStore
+package import MeshStore
 
 /// The response to `files.upload`.
 package struct UploadedFile: Codable, Sendable {
@@ -60,4 +60,20 @@ struct Upload: Sendable {
     }
 
     func discard() { path.parent.remove() }
+}
+
+extension Request {
+    /// Returns the request for the next part of a file; an empty part ends it.
+    package static func upload(
+        _ part: [UInt8],
+        of name: FilePath,
+        attributes: FileAttributes?
+    ) -> Request {
+        .uploadFile(
+            name: name.percentEncoded,
+            data: Data(part).base64EncodedString(),
+            attributes: part.isEmpty ? attributes?.parameters : nil,
+            more: !part.isEmpty
+        )
+    }
 }
