@@ -29,7 +29,10 @@ struct GuestInterfaceTests {
             grep '"event":"invite"' /run/9001.out | grep -oP '&[ab]=\K[^:]*'
             serve 9002 web --lan
             serve 9003 web --lan --interface eth0
-            on ada down >&2; on ada up --detach --loopback >&2
+            on ada down >&2
+            serve 9005 watch \#(TestFilm.path) --headless --web
+            grep '"event":"invite"' /run/9005.out | grep -oP '&[ab]=\K[^:]*'
+            on ada up --detach --loopback >&2
             serve 9004 web --lan
             """#
         )
@@ -39,6 +42,8 @@ struct GuestInterfaceTests {
                 10.9.0.1
                 10.9.0.1 open open closed closed
                 10.1.0.1 closed closed open closed
+                10.9.0.1 open open closed closed
+                10.9.0.1
                 127.0.0.1 closed closed closed closed
 
                 """

@@ -8,9 +8,12 @@ struct SafeDefaultTests {
         let room = try Household(["ada"])
         let modes = try room[0].shell(
             """
-            umask 022; echo old >first
+            umask 022; echo huddle:?old >first; echo grades >other
+            huddle invite --link-file other && false
+            grep -qx grades other
             huddle invite --link-file first >&2; huddle invite --link >second
-            grep -q '^huddle:' first; stat -c %a first second
+            grep -q old first && false
+            stat -c %a first second
             huddle invite --link-file missing/third && false
             huddle invite --list | grep -c minutes
             """
@@ -43,7 +46,7 @@ struct SafeDefaultTests {
             start --interface wg0 --accept none; start
             start --loopback --accept ask; start
             start --interface all; start
-            echo damaged >/run/ada/.local/state/huddle/limits.json
+            echo '{"interfases":["wg0"]}' >/run/ada/.local/state/huddle/limits.json
             on ada up --detach 2>/run/said && false
             grep -c limits.json /run/said
             """#

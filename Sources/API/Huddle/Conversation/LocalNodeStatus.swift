@@ -21,6 +21,13 @@ package struct LocalNodeStatus: Decodable, Sendable {
     /// Identifies the node's room; `nil` outside a room, and while the node starts or stops.
     package var roomID: String? { room?.id }
 
+    /// Returns the interfaces of the node at a control socket, or the remembered ones if it is stopped.
+    package static func interfaces(socket: String) async throws(ControlFailure) -> Set<String>? {
+        if let node = try await query(socket: socket) { return node.interfaces }
+        guard let places = Places.ofUser else { return nil }
+        return try AccessLimits(storedIn: places).interfaces.map(Set.init)
+    }
+
     /// Asks the node at a control socket without blocking the thread for the response.
     ///
     /// Returns `nil` if this user has no node there. A `timeout` of `nil` waits until cancellation.

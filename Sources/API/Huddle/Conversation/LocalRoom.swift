@@ -65,7 +65,7 @@ package enum LocalRoom {
 
     /// A node of this process in no room, with an identity of its own that ends with it.
     ///
-    /// It keeps to the interfaces of the user's running node, unless `adapt` selects others.
+    /// It keeps to the interfaces of the user's node, unless `adapt` selects others.
     package static func start(
         socket: String? = nil,
         adapt: (inout NodeConfiguration) -> Void = { _ in }
@@ -76,9 +76,9 @@ package enum LocalRoom {
         var configuration: NodeConfiguration = configuration(places, adapt)
         if configuration.interfaces == nil, configuration.reach != .loopback {
             do {
-                configuration.interfaces = try await LocalNodeStatus.query(
+                configuration.interfaces = try await LocalNodeStatus.interfaces(
                     socket: socket ?? namedSocket ?? places.controlSocket
-                )?.interfaces
+                )
             } catch {
                 let message: String = "cannot learn which interfaces to use: \(error.message)"
                 throw HuddleError(.system, message, hint: nil, commandHint: error.hint)

@@ -35,7 +35,10 @@ struct Greeting: Codable, Sendable {
         (port, pid, hasJoined) = (status.node.port, status.node.pid, true)
         storeFailure = status.storeFailure
         room = status.room?.name
-        others = status.room?.members?.filter { !$0.isLocal && $0.isPresent }.map(\.name) ?? []
+        others =
+            status.room?.members?.filter { !$0.isLocal && $0.isPresent && $0.owner == nil }.map(
+                \.name
+            ) ?? []
     }
 
     init(node: Node) {

@@ -58,15 +58,16 @@ struct GuestAccess {
     /// A node's `--loopback` counts only if `usesItsRoom`, because it describes that room.
     func endpoint(nodeAt socket: String, usesItsRoom: Bool) async throws(Failure) -> WebEndpoint {
         var interfaces: Set<String>? = interfaces
-        if interfaces == nil, let node = try await LocalNodeStatus.query(socket: socket) {
-            interfaces = node.interfaces
-            if node.isLoopback, usesItsRoom {
-                interfaces = ["lo"]
-                Terminal.log(
-                    "huddle: the node uses loopback only, so guests on other machines cannot "
-                        + "connect; add --interface NAME to let them"
-                )
-            }
+        if interfaces == nil, usesItsRoom,
+            try await LocalNodeStatus.query(socket: socket)?.isLoopback == true
+        {
+            interfaces = ["lo"]
+            Terminal.log(
+                "huddle: the node uses loopback only, so guests on other machines cannot "
+                    + "connect; add --interface NAME to let them"
+            )
+        } else if interfaces == nil {
+            interfaces = try await LocalNodeStatus.interfaces(socket: socket)
         }
         return try WebEndpoint(
             interfaces: interfaces,

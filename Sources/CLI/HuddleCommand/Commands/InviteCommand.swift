@@ -1,3 +1,4 @@
+import Foundation
 import Huddle
 import HuddleConsole
 import HuddleControl
@@ -10,11 +11,18 @@ enum InviteCommand {
     @MainActor
     static func run(_ invocation: Invocation) async throws(Failure) -> Int32 {
         try checkOptions(invocation)
+        if let path = invocation.value("--link-file") { try checkLinkFile(path) }
         let uses: Int? = try invocation.number("--uses", in: Invite.useLimits)
         let seconds: Int? = try lifetime(invocation)
         let client = try invocation.connect()
         if invocation.has("--list") {
             try invocation.show(client.ask(.listInvites), table)
+            if try client.ask(.status).decode(Status.self).room?.suspended != nil {
+                Terminal.log(
+                    "huddle: this node is not on the primary side, so its earlier stored links and "
+                        + "invitations for several guests admit nobody for now"
+                )
+            }
             return ExitCode.success
         }
         if invocation.has("--close") || invocation.has("--revoke") {
@@ -58,6 +66,29 @@ enum InviteCommand {
             guard status == ExitCode.success else { return status }
         }
         return ExitCode.success
+    }
+
+    /// Throws unless the path names a new or empty file, or one with an earlier link.
+    private static func checkLinkFile(_ path: String) throws(Failure) {
+        guard !["", "-"].contains(path) else {
+            throw .usage(
+                "--link-file takes a file's name",
+                hint: "--link prints the link",
+                command: "invite"
+            )
+        }
+        // Opening a pipe would block; saving refuses anything but a regular file.
+        let file: URL = URL(filePath: path).resolvingSymlinksInPath()
+        guard (try? file.resourceValues(forKeys: [.isRegularFileKey]))?.isRegularFile == true,
+            let start = try? FileHandle(forReadingFrom: file).read(upToCount: 4096),
+            !String(decoding: start, as: UTF8.self).contains("huddle:?")
+        else { return }
+        throw Failure(
+            "file",
+            "\(path.printable) was not replaced, because it holds something other than a link",
+            hint: "choose another name, or delete that file",
+            exit: ExitCode.usage
+        )
     }
 
     /// Writes a link to a private file, and closes its invitation if that fails.

@@ -1,17 +1,8 @@
-import Foundation
 import Huddle
 import HuddleConsole
-import MeshStore
 
 /// The options of `huddle up` that narrow access, which hold at later starts until others replace them.
 struct RememberedLimits {
-    private struct Limits: Codable, Equatable {
-        var interfaces: [String]?
-        var isLoopback: Bool?
-        var refusesFiles: Bool?
-    }
-
-    private static let fileName: String = "limits.json"
     /// The value of `--interface` that ends a limit; Linux allows no interface of this name.
     private static let everyInterface: String = "all"
 
@@ -19,14 +10,14 @@ struct RememberedLimits {
     let invocation: Invocation
     /// The options that came from the file, as words of a command line.
     let recalled: [String]
-    private let folder: String
-    private let stored: Limits
-    private let current: Limits
+    private let places: Places
+    private let stored: AccessLimits
+    private let current: AccessLimits
 
     init(_ given: Invocation, places: Places) throws(Failure) {
-        folder = places.state
-        stored = try Self.load("\(folder)/\(Self.fileName)")
-        var limits: Limits = stored
+        self.places = places
+        stored = try AccessLimits(storedIn: places)
+        var limits: AccessLimits = stored
         var recalled: [String] = []
         if given.has("--interface") || given.has("--loopback") {
             let names: [String] = given.all("--interface")
@@ -59,32 +50,13 @@ struct RememberedLimits {
     func save() throws(Failure) {
         guard current != stored else { return }
         do {
-            makeDirectories(folder)
-            let text: String = JSON(encoding: current).description + "\n"
-            try PrivateFile.replace(Self.fileName, in: folder, with: Array(text.utf8))
+            makeDirectories(places.state)
+            try current.store(in: places)
         } catch {
             throw Failure(
                 "file",
                 "cannot store the node's limits: \(error)",
                 hint: "free some disk space or correct the permissions"
-            )
-        }
-    }
-
-    /// Throws for a file that cannot be read, because starting without it could open the node.
-    private static func load(_ path: String) throws(Failure) -> Limits {
-        guard FileManager.default.fileExists(atPath: path) else { return Limits() }
-        do {
-            return try JSONDecoder().decode(
-                Limits.self,
-                from: Data(contentsOf: URL(filePath: path))
-            )
-        } catch {
-            throw Failure(
-                "file",
-                "cannot read the node's limits from \(path.printable)",
-                hint: "delete that file, and give --interface, --loopback or --accept again",
-                exit: ExitCode.usage
             )
         }
     }

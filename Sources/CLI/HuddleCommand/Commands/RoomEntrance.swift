@@ -83,8 +83,10 @@ struct RoomEntrance {
             }
         }
         greeting.room = greeting.isNew ? room?.name : await node.nameOfRoom
-        greeting.others = await (room?.members ?? []).filter { !$0.isLocal && $0.isPresent }
-            .map { $0.name.isEmpty ? $0.node.shortFingerprint : $0.name }
+        greeting.others = await (room?.members ?? []).filter {
+            !$0.isLocal && $0.isPresent && !$0.isProgram
+        }
+        .map { $0.name.isEmpty ? $0.node.shortFingerprint : $0.name }
     }
 
     @MainActor
