@@ -50,7 +50,9 @@ struct NetworkTests {
             room --link ada bob
             ffmpeg -v error -f lavfi -i anullsrc=d=600:r=8000 film.wav
             sleep 400 | on ada watch film.wav --headless --name player --json >/dev/null &
-            eventually "on bob peers | grep 'player.*198.51.100.1:18525 *connected'"
+            eventually "on bob peers | grep 'player.*198.51.100.1:18524 *connected'"
+            sleep 400 | on bob watch film.wav --headless --name other --json >other.out &
+            eventually "grep 'name.:.player.,.state.:.ready' other.out"
             """
         )
     }
