@@ -25,7 +25,8 @@ struct FullDiskTests {
             for number in $(seq 50); do eventually "note $number"; done
             kill -KILL $(cat /run/ada/.local/share/huddle/identity.key.lock)
             eventually 'on ada up --detach'
-            [ $(on ada values get note) = $(printf %016000d 50) ]
+            eventually '[ $(on ada values get note) = $(printf %016000d 50) ]'
+            for number in $(seq 50); do eventually "note $number"; done
             on ada values list | grep -c '^k[0-9]'
             """#
         )

@@ -12,6 +12,9 @@ final class StateFile {
     private static let format: Int = 1
     /// The time for which a mark may be unsynced; syncing it with each write would double the latency.
     private static let markDelay: DispatchTimeInterval = .milliseconds(50)
+    private static let pageBytes: Int = 4096
+    /// The space that a snapshot leaves free. Unless the journal's 4 MiB fit into the database, no write can follow.
+    private static let reservedBytes: Int = 6 << 20
 
     let path: String
     private let database: SQLiteConnection
@@ -37,7 +40,7 @@ final class StateFile {
         let isNew: Bool = try Self.version(of: database) < Self.format
         // Smaller pages double the processor time of a batch, and do not speed up a single write.
         for pragma in [
-            "page_size = 4096", "journal_mode = WAL", "synchronous = FULL",
+            "page_size = \(Self.pageBytes)", "journal_mode = WAL", "synchronous = FULL",
             "journal_size_limit = 4194304",
         ] {
             try database.run("PRAGMA \(pragma)")
@@ -78,6 +81,12 @@ final class StateFile {
     }
 
     func write(_ write: StorageWrite) throws(DatabaseError) {
+        // These pages are for a snapshot that can wait; the write then comes again without them.
+        if !write.pages.isEmpty, !write.hasOnlyPages, write.snapshots == nil,
+            try freeBytes() < Self.reservedBytes
+        {
+            throw .full(path: path, message: "the disk has no space for a snapshot")
+        }
         writeCount &+= 1
         try database.run("BEGIN IMMEDIATE")
         let count: [UInt8] = Array("\(writeCount)".utf8)
@@ -108,6 +117,15 @@ final class StateFile {
     }
 
     private var currentInodes: [UInt64?] { [path, path + "-wal", mark.path].map(inode) }
+
+    /// Returns the space on the disk and inside the database.
+    private func freeBytes() throws(DatabaseError) -> Int {
+        let disk: Int? =
+            try? FileManager.default.attributesOfFileSystem(forPath: path)[.systemFreeSize] as? Int
+        guard let disk else { return .max }
+        let text: [UInt8] = try database.run("PRAGMA freelist_count").first ?? []
+        return disk + (Int(String(decoding: text, as: UTF8.self)) ?? 0) * Self.pageBytes
+    }
 
     private func writePages(of write: StorageWrite) throws(DatabaseError) {
         if !hasPages {
