@@ -26,7 +26,7 @@ struct UnknownField {
     private func hint(known: [String], unused: [String]) -> String {
         let meant: String? =
             unused.first(where: resembles)
-            ?? unused.first { Self.synonyms[$0]?.contains(where: resembles) == true }
+            ?? known.first { Self.synonyms[$0]?.contains(where: resembles) == true }
         if let meant { return "did you mean '\(meant)'?" }
         if resembles("fence") {
             return "only 'values.set', 'values.delete' and 'values.import' take a fence"
