@@ -15,7 +15,10 @@ struct MergeNegotiator: Sendable {
     private var drafts: DraftTracker = DraftTracker()
     private var backOffUntil: Instant
     private var failures: Int = 0
-    private var failedPeer: UInt64?
+    /// The peer of the last negotiation that failed, and until when its offers are refused.
+    private var failed: (peer: UInt64, until: Instant)?
+    /// This side's nonce in the last negotiation that a peer has ended.
+    private var endedNonce: UInt64?
 
     init(now: Instant) { backOffUntil = now }
 
@@ -85,10 +88,10 @@ struct MergeNegotiator: Sendable {
     mutating func fail(_ context: inout Context) {
         preparation = nil
         guard let peer = negotiation.take()?.peer else { return }
-        failedPeer = peer.tag
         failures = min(failures + 1, 4)
         let pause: Duration = Timeout.mergeBackOff * (1 << failures)
         backOffUntil = context.now + pause + context.random.duration(in: .zero...pause)
+        failed = (peer.tag, backOffUntil)
     }
 
     /// Releases what was fetched for the branch that a new view takes in.
@@ -173,6 +176,7 @@ struct MergeNegotiator: Sendable {
             let pauses: ClosedRange<Duration> =
                 Timeout.shortestBusyBackOff...context.timeout(.longestBusyBackOff)
             cancel()
+            endedNonce = nonce
             backOffUntil = context.now + context.random.duration(in: pauses)
         default: break
         }
@@ -207,7 +211,10 @@ struct MergeNegotiator: Sendable {
             let isFetchingDraft: Bool =
                 drafts.incoming?.source == process && drafts.prepared(context) == nil
             // One unresponsive branch must not hold up the others.
-            guard status.isSteady, process.tag != failedPeer || context.now >= backOffUntil,
+            let hasFailed: Bool =
+                failed.map { $0.peer == process.tag && context.now < $0.until } ?? false
+            // An offer can arrive after the end of its negotiation, and each restart would cause the next.
+            guard status.isSteady, !hasFailed, offer.echoed != endedNonce,
                 negotiation?.yields(to: process) ?? (preparation == nil), !isFetchingDraft
             else { return context.send(.mergeEnd(nonce: offer.nonce), to: process) }
             start(with: process, status, &context)
