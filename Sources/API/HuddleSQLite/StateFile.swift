@@ -13,7 +13,7 @@ final class StateFile {
     /// The time for which a mark may be unsynced; syncing it with each write would double the latency.
     private static let markDelay: DispatchTimeInterval = .milliseconds(50)
     private static let pageBytes: Int = 4096
-    /// The space that a snapshot leaves free. Unless the journal's 4 MiB fit into the database, no write can follow.
+    /// The space that a snapshot leaves free, because writes stop unless the journal's 4 MiB fit into the database.
     private static let reservedBytes: Int = 6 << 20
 
     let path: String
