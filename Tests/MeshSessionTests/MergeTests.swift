@@ -13,6 +13,7 @@ import Testing
         var knowsBase = true
         var hasRivalPrimary = false
         var abandoned: [Command] = []
+        var repeated: [LosingBranch.RepeatedCommand] = []
         /// The winner's entries are all in epoch 1.
         var losingEpoch = Epoch(counter: 2, proposer: Bench.c.tag)
 
@@ -52,6 +53,7 @@ import Testing
                     commands: commands.map {
                         .init(position: .zero, command: $0, result: nil)
                     },
+                    repeated: repeated,
                     epoch: losingEpoch,
                     winners: winner.room.members.filter(\.isPresent).map(\.process),
                     hasRivalPrimary: hasRivalPrimary,

@@ -260,7 +260,11 @@ struct BranchMerger {
                 members: branch.members.map(\.process),
                 buried: buried,
                 commands: planned.map(\.command),
-                repeated: RepeatFinder(branch, history: shared).repeats(in: log, of: ours),
+                repeated: RepeatFinder(branch, history: shared).repeats(
+                    in: log,
+                    of: ours,
+                    earlier: replica
+                ),
                 history: shared,
                 epoch: branch.epoch,
                 winners: (replica.view?.members ?? []).map(\.process),

@@ -151,7 +151,11 @@ extension CommandResult {
 
     /// The result with these bytes.
     package init(decoding bytes: [UInt8]) throws(WireError) {
-        var reader = ByteReader(bytes.raw)
+        self = try ResultRecord(decoding: bytes).result
+    }
+
+    @_lifetime(reader: copy reader)
+    init(reading reader: inout ByteReader) throws(WireError) {
         switch try reader.read(UInt8.self) {
         case 0: self = .done
         case 1: self = .joined(try reader.read(), number: try reader.read())
@@ -162,7 +166,6 @@ extension CommandResult {
         case 6: self = .appended(index: try reader.read(), version: try reader.readPosition())
         case let kind: throw .unknownType(kind, at: 0)
         }
-        try reader.finish()
     }
 }
 

@@ -120,6 +120,15 @@ extension RoomCommand {
         }
     }
 
+    /// The keys that it names for deletion.
+    var deletedKeys: [String] {
+        switch self {
+        case .delete(let key, _): [key]
+        case .edit(let edits): edits.filter { $0.value == nil }.map(\.key)
+        default: []
+        }
+    }
+
     /// Whether it can remove a lasting value.
     var mayDelete: Bool {
         switch self {

@@ -180,7 +180,8 @@ package struct RoomState: Sendable {
 extension RoomState: StateMachine {
     /// Applies one command and answers with the bytes of its ``CommandResult``.
     package mutating func apply(_ command: Command, at position: Position) -> [UInt8] {
-        result(of: command, at: position).encoded
+        let result: CommandResult = result(of: command, at: position)
+        return rules.mergesLosslessly ? ResultRecord(result, of: command).encoded : result.encoded
     }
 
     /// Whether what the origin was told of the first result still holds with the second.
@@ -191,7 +192,7 @@ extension RoomState: StateMachine {
         guard let left, let right else {
             // The side that has forgotten a deletion's result is the one that its origin has heard.
             if command.type == CommandType.delete.rawValue {
-                return (left ?? right) == CommandResult.done.encoded
+                return (try? CommandResult(decoding: left ?? right ?? [])) == .done
             }
             // Only what expects something can have been done here and refused there.
             return command.type != CommandType.compareAndSet.rawValue

@@ -21,7 +21,13 @@ struct RepeatFinder {
     }
 
     /// Returns the commands that both branches have run with the same outcome, or may have run.
-    func repeats(in log: Log, of winner: Replica) -> [LosingBranch.RepeatedCommand] {
+    ///
+    /// `earlier` is the winner before the view that takes the branch in, which forgets the origins that have ended.
+    func repeats(
+        in log: Log,
+        of winner: Replica,
+        earlier: Replica
+    ) -> [LosingBranch.RepeatedCommand] {
         let applied: [MergedCommand] = branch.commands.filter {
             [.applied, .joined].contains($0.outcome)
         }
@@ -32,12 +38,23 @@ struct RepeatFinder {
         )
         let ours: [CommandKey: Run] = runs(
             of: log.entries.compactMap { entry in entry.command.map { ($0, entry.position) } },
-            winner.origins.records,
+            earlier.origins.records.filter { winner.origins.record(of: $0.origin) == nil }
+                + winner.origins.records,
             unknownTo: .loser
         )
         let answered: [Origin: UInt64] = Dictionary(
             branch.origins.map { ($0.origin, $0.acknowledgedUpTo) },
             uniquingKeysWith: max
+        )
+        let endedOnLoser: EndedOrigins = EndedOrigins(
+            among: earlier.estranged,
+            buried: branch.buried,
+            views: branch.views
+        )
+        let endedOnWinner: EndedOrigins = EndedOrigins(
+            among: branch.estranged,
+            buried: earlier.tombstones,
+            views: earlier.lineage
         )
         // order: what a merge does with the commands does not depend on it
         return Set(ours.keys).union(theirs.keys).compactMap { key in
@@ -52,9 +69,13 @@ struct RepeatFinder {
             case (let mine?, nil):
                 guard !mine.requiresPrimary, !branch.isComplete,
                     key.sequence <= answered[key.origin] ?? 0
+                        || endedOnLoser.contains(key.origin, after: mine.position)
                 else { return nil }
             case (nil, let other?):
-                guard !other.requiresPrimary, winner.answer(to: key) == .expired else { return nil }
+                guard !other.requiresPrimary,
+                    winner.answer(to: key) == .expired
+                        || endedOnWinner.contains(key.origin, after: other.position)
+                else { return nil }
             case (nil, nil): return nil
             }
             return LosingBranch.RepeatedCommand(
@@ -95,5 +116,23 @@ struct RepeatFinder {
         }
         // order: each element is judged by itself
         return runs.filter { history.contains($0.value.position, on: other) == false }
+    }
+}
+
+/// The origins that one branch has lost sight of, and that have ended on the other, which then forgot their answers.
+struct EndedOrigins {
+    private var lastViews: [Origin: Epoch] = [:]
+
+    init(among lost: [ProcessID], buried: [UInt64], views: [LineageView]) {
+        let ended: Set<UInt64> = Set(buried)
+        for process in lost where ended.contains(process.tag) {
+            lastViews[Origin(process)] = views.filter { $0.tags.contains(process.tag) }
+                .map(\.epoch).max()
+        }
+    }
+
+    /// Returns whether an origin went on to the other branch without this entry, and so never had its result.
+    func contains(_ origin: Origin, after entry: Position) -> Bool {
+        lastViews[origin].map { $0 > entry.epoch } == true
     }
 }

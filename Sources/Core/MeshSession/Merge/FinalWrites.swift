@@ -43,11 +43,7 @@ struct FinalWrites: Sendable {
     }
 
     private static func deletions(of record: Command) -> [ValueSlot] {
-        switch try? RoomCommand(type: record.type, payload: record.payload) {
-        case .delete(let key, _): [ValueSlot(record.session, key)]
-        case .edit(let edits):
-            edits.filter { $0.value == nil }.map { ValueSlot(record.session, $0.key) }
-        default: []
-        }
+        let command: RoomCommand? = try? RoomCommand(type: record.type, payload: record.payload)
+        return (command?.deletedKeys ?? []).map { ValueSlot(record.session, $0) }
     }
 }

@@ -13,14 +13,19 @@ struct RepeatedChanges {
     private var sums: [ValueSlot: Int64] = [:]
     private var written: Set<ValueSlot> = []
     private var deleted: Set<ValueSlot> = []
+    /// The deletions that only one branch remembers, and whose origins have gone on to the other.
+    private var deletedOnWinner: Set<ValueSlot> = []
+    private var deletedOnLoser: Set<ValueSlot> = []
     /// Whether both branches may have made an addition whose amount is forgotten.
     private(set) var hasUnknownSums: Bool = false
 
     init(_ commands: [LosingBranch.RepeatedCommand]) {
         for record in commands {
-            let results: [CommandResult] = record.results.compactMap {
-                try? CommandResult(decoding: $0)
+            let records: [ResultRecord] = record.results.compactMap {
+                try? ResultRecord(decoding: $0)
             }
+            let results: [CommandResult] = records.map(\.result)
+            var deletions: [ValueSlot] = records.flatMap(\.deletions)
             guard !results.contains(where: { if case .refused = $0 { true } else { false } }) else {
                 continue
             }
@@ -29,13 +34,12 @@ struct RepeatedChanges {
             }
             if let change, let session = record.command?.session {
                 written.formUnion(Self.keys(writtenBy: change).map { ValueSlot(session, $0) })
-                if record.onWinner != nil, record.onLoser != nil {
-                    deleted.formUnion(Self.keys(deletedBy: change).map { ValueSlot(session, $0) })
-                }
+                deletions += change.deletedKeys.map { ValueSlot(session, $0) }
                 if case .add(let key, let amount) = change {
                     sums[ValueSlot(session, key), default: 0] &+= amount
                 }
             }
+            note(deletions, by: record)
             switch (change, results.first) {
             case (.put?, _), (.compareAndSet?, _), (.edit?, _), (.importValues(_, .commit)?, _),
                 (nil, .stored?):
@@ -55,6 +59,14 @@ struct RepeatedChanges {
         if record.isOriginOnLoser { local.insert(position) }
     }
 
+    private mutating func note(_ deletions: [ValueSlot], by record: LosingBranch.RepeatedCommand) {
+        switch (record.onWinner, record.onLoser) {
+        case (_, nil): deletedOnWinner.formUnion(deletions)
+        case (nil, _): deletedOnLoser.formUnion(deletions)
+        default: deleted.formUnion(deletions)
+        }
+    }
+
     private static func keys(writtenBy command: RoomCommand) -> [String] {
         switch command {
         case .put(let key, _), .compareAndSet(let key, _, _), .add(let key, _), .insert(let key, _):
@@ -64,16 +76,23 @@ struct RepeatedChanges {
         }
     }
 
-    private static func keys(deletedBy command: RoomCommand) -> [String] {
-        switch command {
-        case .delete(let key, _): [key]
-        case .edit(let edits): edits.filter { $0.value == nil }.map(\.key)
-        default: []
-        }
-    }
-
     /// Returns whether both branches have run a deletion of a key, so that any value that it has now came later.
     func hasDeleted(_ slot: ValueSlot) -> Bool { deleted.contains(slot) }
+
+    /// Returns whether a value replaces a deletion that only the other branch remembers.
+    ///
+    /// That run was never acknowledged. Its origin has retried it before this value, or has given up.
+    func isRewritten(
+        _ slot: ValueSlot,
+        old: StoredValue?,
+        ours: StoredValue?,
+        theirs: StoredValue?
+    )
+        -> Bool
+    {
+        guard let value = ours ?? theirs, !StoredValue.isSameWrite(value, old) else { return false }
+        return (ours == nil ? deletedOnWinner : deletedOnLoser).contains(slot)
+    }
 
     var hasRunsOnWinner: Bool { !winner.isEmpty }
 

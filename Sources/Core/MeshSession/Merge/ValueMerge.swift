@@ -102,7 +102,10 @@ struct ValueMerge: Sendable {
         let old: StoredValue? = pair.base[key]?.lasting
         let isSameSession: Bool = pair.theirs.startedAt == pair.ours.startedAt
         let plain: Decision =
-            if repeated.hasDeleted(slot), ours == nil || theirs == nil {
+            if ours == nil || theirs == nil,
+                repeated.hasDeleted(slot)
+                    || hasBase && repeated.isRewritten(slot, old: old, ours: ours, theirs: theirs)
+            {
                 theirs == nil ? .keep(.superseded) : .take(undoesDeletion: false)
             } else if hasBase {
                 decide(slot, old: old, ours: ours, theirs: theirs)
