@@ -139,29 +139,46 @@ let package = Package(
         layer("System/MeshStore", ["CLinux", "MeshCrypto", "MeshContent", "MeshWire"]),
         layer("System/MeshNet", ["CLinux", "MeshWire"]),
         layer(
+            "System/HuddleStorage",
+            [
+                "MeshConsensus", "MeshCrypto", "MeshEngine", "MeshNet", "MeshSession", "MeshStore",
+                "MeshTransport", "MeshWire",
+            ]
+        ),
+        layer("System/HuddleClient", ["MeshNet", "MeshWire"]),
+        layer(
             "API/Huddle",
             [
-                "CConcurrency", "MeshMessaging",
+                "HuddleClient", "HuddleStorage", "CConcurrency", "MeshMessaging",
                 "MeshEngine", "MeshNet", "MeshStore", "MeshFaults", "MeshTransport",
                 "MeshConsensus", "MeshSession", "MeshContent", "MeshPlayback", "MeshCrypto",
                 "MeshTimeline", "MeshWire", "MessageCoding",
             ]
         ),
-        layer("API/HuddleSQLite", ["CSQLite", "Huddle", "MeshConsensus", "MeshStore"]),
+        layer(
+            "API/HuddleSQLite",
+            ["HuddleStorage", "CSQLite", "Huddle", "MeshConsensus", "MeshStore"]
+        ),
         layer("CLI/HuddleText", ["CText"]),
-        layer("CLI/HuddleConsole", ["HuddleText", "Huddle", "MeshNet", "MeshWire"]),
+        layer(
+            "CLI/HuddleConsole",
+            ["HuddleClient", "HuddleText", "Huddle", "MeshNet", "MeshWire"]
+        ),
         layer(
             "CLI/HuddleDesktop",
             ["CSystemd", "HuddleConsole", "HuddleMedia", "MeshNet", "MeshTimeline", "MeshWire"]
         ),
         layer(
             "Lab/HuddleMeasurement",
-            ["Huddle", "MeshEngine", "MeshFaults", "MeshNet", "MeshTransport", "MeshWire"]
+            [
+                "HuddleClient", "Huddle", "MeshEngine", "MeshFaults", "MeshNet", "MeshTransport",
+                "MeshWire",
+            ]
         ),
         layer(
             "CLI/HuddleDaemon",
             [
-                "HuddleMeasurement", "HuddleText",
+                "HuddleClient", "HuddleMeasurement", "HuddleText",
                 "Huddle", "GroupActivities", "MeshEngine", "MeshFaults", "MeshNet", "MeshTransport",
                 "MeshCrypto", "MeshStore", "MeshContent", "MessageCoding", "MeshWire",
             ]
@@ -169,14 +186,16 @@ let package = Package(
         layer(
             "CLI/HuddleControl",
             [
-                "HuddleDaemon", "HuddleMeasurement", "Huddle", "MeshCrypto", "MeshNet", "MeshStore",
+                "HuddleClient", "HuddleDaemon", "HuddleMeasurement", "Huddle", "MeshCrypto",
+                "MeshNet", "MeshStore",
                 "MeshWire",
             ]
         ),
         layer(
             "CLI/HuddleWeb",
             [
-                "CGnuTLS", "CMicrohttpd", "CQREncode", "CWebAssets", "HuddleControl", "Huddle",
+                "HuddleClient", "CGnuTLS", "CMicrohttpd", "CQREncode", "CWebAssets",
+                "HuddleControl", "Huddle",
                 "HuddleConsole", "HuddleMedia", "MeshPlayback", "MeshTimeline", "MeshContent",
                 "MeshCrypto", "MeshEngine", "MeshNet", "MeshStore", "MeshWire", "CArchive",
                 "HuddleText",
@@ -185,7 +204,7 @@ let package = Package(
         layer(
             "Lab/HuddleLab",
             [
-                "HuddleMeasurement",
+                "HuddleClient", "HuddleStorage", "HuddleMeasurement",
                 "HuddleConsole", "HuddleControl", "HuddleSQLite", "HuddleTesting", "Huddle",
                 "MeshEngine",
                 "MeshFaults", "MeshNet", "MeshStore", "MeshWire",
@@ -194,14 +213,15 @@ let package = Package(
         layer(
             "Lab/DaemonSimulator",
             [
-                "HuddleControl", "HuddleTesting", "Huddle", "MeshCrypto", "MeshFaults", "MeshStore",
+                "HuddleClient", "HuddleStorage", "HuddleControl", "HuddleTesting", "Huddle",
+                "MeshCrypto", "MeshFaults", "MeshStore",
                 "MeshSimulator", "MeshWire",
             ]
         ),
         layer(
             "Lab/HuddleBench",
             [
-                "HuddleMeasurement",
+                "HuddleClient", "HuddleMeasurement",
                 "HuddleLab", "HuddleConsole", "HuddleControl", "Huddle", "HuddleMedia",
                 "HuddleSQLite",
                 "GroupActivities", "MeshSimulator", "MeshEngine", "MeshFaults", "MeshNet",
@@ -217,7 +237,8 @@ let package = Package(
         .executableTarget(
             name: "HuddleCommand",
             dependencies: [
-                "HuddleBench", "HuddleLab", "HuddleControl", "HuddleConsole",
+                "HuddleClient", "HuddleStorage", "HuddleBench", "HuddleLab", "HuddleControl",
+                "HuddleConsole",
                 "Huddle", "HuddleMedia", "GroupActivities", "MeshSimulator", "MeshEngine",
                 "MeshFaults", "MeshNet", "MeshStore", "MeshTransport", "MeshConsensus",
                 "MeshSession", "MeshPlayback", "MeshCrypto", "MessageCoding", "MeshTimeline",
@@ -232,7 +253,10 @@ let package = Package(
         // What the machine shows and plays.
         layer(
             "API/HuddleMedia",
-            ["Huddle", "MeshPlayback", "MeshNet", "MeshStore", "MeshTimeline", "MeshWire"]
+            [
+                "HuddleClient", "Huddle", "MeshPlayback", "MeshNet", "MeshStore", "MeshTimeline",
+                "MeshWire",
+            ]
         ),
 
         // Apple's names; nothing above imports them.
@@ -254,7 +278,10 @@ let package = Package(
         // Several participants in one process, for the tests of those who use the package.
         layer(
             "API/HuddleTesting",
-            ["CConcurrency", "Huddle", "MeshNet", "MeshFaults", "MeshCrypto", "MeshWire"]
+            [
+                "HuddleStorage", "CConcurrency", "Huddle", "MeshNet", "MeshFaults", "MeshCrypto",
+                "MeshWire",
+            ]
         ),
 
         // Small programs, each run by a test; they use what everybody may.
@@ -337,7 +364,8 @@ let package = Package(
         tests(
             "HuddleTests",
             [
-                "Huddle", "MeshEngine", "MeshNet", "MeshStore", "MeshTransport", "MeshSession",
+                "HuddleClient", "HuddleStorage", "Huddle", "MeshEngine", "MeshNet", "MeshStore",
+                "MeshTransport", "MeshSession",
                 "MeshConsensus", "MeshContent", "MeshCrypto", "MeshFaults", "MeshMessaging",
                 "MeshWire",
             ]
@@ -345,7 +373,8 @@ let package = Package(
         tests(
             "CommandTests",
             [
-                "HuddleBench", "HuddleControl", "HuddleConsole", "HuddleSQLite", "HuddleWeb",
+                "HuddleClient", "HuddleBench", "HuddleControl", "HuddleConsole", "HuddleSQLite",
+                "HuddleWeb",
                 "HuddleMeasurement", "HuddleLab", "HuddleDaemon", "HuddleText",
                 "HuddleCommand", "HuddleMedia", "Huddle", "MeshNet", "MeshFaults", "MeshTransport",
                 "MeshCrypto", "MeshPlayback", "MeshTimeline", "MeshWire",
@@ -393,7 +422,8 @@ let package = Package(
         tests(
             "DaemonTests",
             [
-                "DaemonSimulator", "HuddleControl", "HuddleTesting", "Huddle", "MeshCrypto",
+                "HuddleClient", "DaemonSimulator", "HuddleControl", "HuddleTesting", "Huddle",
+                "MeshCrypto",
                 "MeshFaults",
             ]
         ),
@@ -455,7 +485,7 @@ if Context.environment["HUDDLE_CHECKED"] == "1" {
     // initializer makes. Together they save a tenth of a round trip's instructions.
     let packetPath: Set<String> = [
         "MeshWire", "MeshCrypto", "MeshTransport", "MeshMessaging", "MeshEngine", "MeshNet",
-        "Huddle",
+        "Huddle", "HuddleClient",
     ]
     let inlining: [String] = [
         "-Xfrontend", "-enable-single-module-llvm-emission", "-Xllvm", "-inline-threshold=1200",

@@ -1,5 +1,6 @@
 import Foundation
 import Huddle
+import HuddleClient
 import HuddleControl
 import HuddleSQLite
 import Testing

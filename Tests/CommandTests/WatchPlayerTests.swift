@@ -1,6 +1,7 @@
 import Foundation
 import Glibc
 import Huddle
+import HuddleClient
 import HuddleMedia
 import MeshNet
 import TestSupport

@@ -167,7 +167,9 @@ struct SampleTests {
         // is built too, all modules share one folder and `canImport` finds Combine.
         let modules = Peer.products.appendingPathComponent("Modules").path
         for name in try FileManager.default.contentsOfDirectory(atPath: modules) {
-            let isDependency = ["Mesh", "MessageCoding.", "Huddle."].contains(where: name.hasPrefix)
+            let isDependency = [
+                "Mesh", "MessageCoding.", "Huddle.", "HuddleClient.", "HuddleStorage.",
+            ].contains(where: name.hasPrefix)
             guard hasAllModules || isDependency else { continue }
             try FileManager.default.createSymbolicLink(
                 atPath: "\(folder)/\(name)",

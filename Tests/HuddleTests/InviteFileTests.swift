@@ -6,6 +6,7 @@ import TestSupport
 import Testing
 
 @testable import Huddle
+@testable import HuddleStorage
 
 @Suite("The file of lasting invitations")
 struct InviteFileTests {

@@ -1,5 +1,6 @@
 import Foundation
 import Huddle
+import HuddleClient
 import Testing
 
 @Suite("JSON as a value of a program's") struct JSONEncodingTests {

@@ -3,6 +3,7 @@ import MeshWire
 import Testing
 
 @testable import Huddle
+@testable import HuddleClient
 
 @Suite("The JSON parser beside Foundation's")
 struct JSONParserTests {

@@ -2,6 +2,7 @@ import MeshWire
 import Testing
 
 @testable import Huddle
+@testable import HuddleClient
 
 @Suite("JSON — RFC 8259") struct JSONTests {
     struct Row: CustomTestStringConvertible, Sendable {

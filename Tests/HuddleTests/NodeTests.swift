@@ -8,6 +8,7 @@ import Synchronization
 import Testing
 
 @testable import Huddle
+@testable import HuddleStorage
 
 /// Nodes of one process on loopback, with homes of their own; no discovery, addresses are given.
 struct Stage {

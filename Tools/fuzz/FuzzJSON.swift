@@ -1,5 +1,6 @@
 // The parsers of experiment files and of requests on the control socket.
 import Huddle
+import HuddleClient
 import HuddleControl
 import HuddleLab
 

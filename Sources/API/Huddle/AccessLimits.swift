@@ -1,4 +1,5 @@
 import FoundationEssentials
+package import HuddleClient
 import MeshStore
 
 /// How far the last `huddle up` has narrowed access to this user's node.

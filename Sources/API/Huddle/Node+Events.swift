@@ -1,3 +1,4 @@
+import HuddleStorage
 import MeshMessaging
 import MeshConsensus
 import MeshCrypto

@@ -1,3 +1,4 @@
+import HuddleStorage
 import MeshConsensus
 import MeshCrypto
 import MeshEngine
@@ -139,6 +140,10 @@ extension Node {
 
     // MARK: Storage
 
+    func reading<Value>(_ body: () throws(StorageError) -> Value) throws(HuddleError) -> Value {
+        do { return try body() } catch { throw HuddleError(error) }
+    }
+
     /// What is or was wrong with this node's stored copy of the room, as sentences for people.
     ///
     /// The node recovers from the other members by itself. Show these to the user, because a write that
@@ -195,17 +200,19 @@ extension Node {
 
     /// Whether a room is stored that has had other members.
     package func hasSharedRoom() throws(HuddleError) -> Bool {
-        try storage.load(for: id)?.addresses.isEmpty == false
+        try reading { () throws(StorageError) in try storage.load(for: id) }?.addresses.isEmpty
+            == false
     }
 
     /// The policy that was chosen for the stored room with this name, if any was.
     package func policy(ofStoredRoom name: String) throws(HuddleError) -> PartitionPolicy? {
-        try storage.load(for: id, named: name)?.policy.map(PartitionPolicy.init)
+        try reading { () throws(StorageError) in try storage.load(for: id, named: name) }?.policy
+            .map(PartitionPolicy.init)
     }
 
     /// Whether a room of this name is stored that the node has not left, even if it has rejected the node.
     package func hasStoredRoom(named name: String) throws(HuddleError) -> Bool {
-        try storage.load(nil, named: name) != nil
+        try reading { () throws(StorageError) in try storage.load(nil, named: name) } != nil
     }
 
     /// The name of the room that the next start can resume, if a readable one is stored.

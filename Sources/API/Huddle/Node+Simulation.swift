@@ -1,3 +1,4 @@
+package import HuddleStorage
 package import MeshCrypto
 import MeshEngine
 package import MeshNet

@@ -1,3 +1,4 @@
+package import HuddleStorage
 import MeshCrypto
 package import MeshEngine
 package import MeshFaults

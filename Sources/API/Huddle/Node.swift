@@ -1,3 +1,4 @@
+import HuddleStorage
 import MeshEngine
 package import MeshNet
 public import MeshWire

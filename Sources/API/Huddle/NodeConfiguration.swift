@@ -1,3 +1,4 @@
+package import HuddleStorage
 package import MeshEngine
 public import MeshFaults
 import MeshSession

@@ -1,3 +1,4 @@
+import HuddleStorage
 import MeshCrypto
 import MeshEngine
 import MeshFaults

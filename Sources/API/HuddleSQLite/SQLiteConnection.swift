@@ -1,6 +1,7 @@
 import CSQLite
 import Foundation
 import Huddle
+import HuddleStorage
 
 /// One open SQLite database, whose pointers never leave it and end with it.
 @safe

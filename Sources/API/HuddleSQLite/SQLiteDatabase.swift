@@ -1,5 +1,6 @@
 import Foundation
 public import Huddle
+import HuddleStorage
 import MeshConsensus
 import MeshStore
 import Synchronization

@@ -1,5 +1,6 @@
 import Foundation
 import Huddle
+import HuddleStorage
 import MeshConsensus
 import MeshStore
 

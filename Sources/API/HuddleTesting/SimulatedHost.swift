@@ -1,4 +1,5 @@
 package import Huddle
+package import HuddleStorage
 import MeshCrypto
 import MeshNet
 package import MeshWire

@@ -1,4 +1,5 @@
 public import Huddle
+import HuddleStorage
 import MeshWire
 import Synchronization
 

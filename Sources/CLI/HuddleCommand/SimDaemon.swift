@@ -1,5 +1,6 @@
 import DaemonSimulator
 import Huddle
+import HuddleClient
 import HuddleConsole
 import MeshConsensus
 import MeshFaults

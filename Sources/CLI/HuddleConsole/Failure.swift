@@ -1,4 +1,5 @@
-package import Huddle
+import Huddle
+package import HuddleClient
 
 /// Why a command ends without having done its work: what, why, what to try, and the exit code.
 package typealias Failure = ControlFailure

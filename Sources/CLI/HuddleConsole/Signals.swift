@@ -1,5 +1,6 @@
 import Glibc
 import Huddle
+import HuddleClient
 import Synchronization
 
 /// The signals that ask the process to end, taken as values instead of interrupting anything.

@@ -1,5 +1,6 @@
 import Glibc
 import Huddle
+import HuddleClient
 
 // Every call of this module into C that takes a pointer: the one file here, beside `Signals`,
 // that holds `unsafe`.

@@ -1,4 +1,5 @@
 import Huddle
+import HuddleClient
 
 /// Limits the number of clients, and keeps a reserve through which an operator still reaches the node.
 struct ConnectionQuota {

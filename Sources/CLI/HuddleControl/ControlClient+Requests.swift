@@ -1,4 +1,5 @@
-package import Huddle
+import Huddle
+package import HuddleClient
 
 extension ControlClient {
     /// Sends a request without waiting for its response.

@@ -1,4 +1,5 @@
-package import Huddle
+import Huddle
+package import HuddleClient
 package import MeshStore
 
 // Files and pipes pass through the socket for a node that cannot read this account's files.

@@ -1,4 +1,5 @@
 import Huddle
+import HuddleClient
 import MeshNet
 
 /// One client of the control socket: it frames the requests, and buffers the output.

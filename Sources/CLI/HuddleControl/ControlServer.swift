@@ -1,4 +1,5 @@
 package import Huddle
+package import HuddleClient
 package import MeshNet
 import MeshWire
 

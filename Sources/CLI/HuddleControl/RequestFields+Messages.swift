@@ -1,4 +1,5 @@
 import Huddle
+import HuddleClient
 
 // The fields of the message operations.
 extension RequestFields {

@@ -1,4 +1,5 @@
 import Huddle
+import HuddleClient
 
 /// Reads the members of a request, with errors that name them.
 ///

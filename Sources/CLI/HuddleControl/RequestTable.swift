@@ -1,4 +1,5 @@
-package import Huddle
+import Huddle
+package import HuddleClient
 import HuddleMeasurement
 
 /// The operations of the control socket, and the fields of each.

@@ -1,4 +1,5 @@
 import Huddle
+import HuddleClient
 
 /// A member of a request that its operation does not have.
 ///

@@ -1,4 +1,5 @@
 import Huddle
+import HuddleClient
 import MeshWire
 
 /// A program on each machine that writes chat lines without waiting, and reads those of the others.

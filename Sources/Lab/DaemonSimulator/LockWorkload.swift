@@ -1,4 +1,5 @@
 import Huddle
+import HuddleClient
 import MeshWire
 
 /// Programs that take turns with two locks, and know from `lock.check` until when they hold them.

@@ -1,6 +1,7 @@
 import Foundation
 import Huddle
 import HuddleControl
+import HuddleStorage
 import HuddleTesting
 import MeshCrypto
 import MeshStore

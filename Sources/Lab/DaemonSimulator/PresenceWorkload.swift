@@ -1,4 +1,5 @@
 import Huddle
+import HuddleClient
 import MeshWire
 
 /// Programs that announce themselves with ephemeral values, and watchers that follow them by their prefix.

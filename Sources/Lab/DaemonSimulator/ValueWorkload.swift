@@ -1,4 +1,5 @@
 import Huddle
+import HuddleClient
 import MeshWire
 
 /// Programs that pipeline writes, reads and fault rules, and watch the values.

@@ -1,6 +1,7 @@
 import Foundation
 import GroupActivities
 import Huddle
+import HuddleClient
 import HuddleConsole
 import MeshNet
 import MeshWire

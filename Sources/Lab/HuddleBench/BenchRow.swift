@@ -1,4 +1,5 @@
 import Huddle
+import HuddleClient
 import HuddleConsole
 
 /// One figure, beside what could be expected of it in the same run.

@@ -1,4 +1,5 @@
 import Huddle
+import HuddleClient
 package import HuddleConsole
 import MeshNet
 import MeshWire

@@ -1,6 +1,7 @@
 import Foundation
 import Glibc
-package import Huddle
+import Huddle
+package import HuddleClient
 package import HuddleConsole
 package import HuddleControl
 import MeshNet

@@ -1,4 +1,5 @@
 import Huddle
+import HuddleClient
 import HuddleConsole
 
 /// Judges how many of the demo's unreliable messages arrived.

@@ -1,4 +1,5 @@
-package import Huddle
+import Huddle
+package import HuddleClient
 
 /// The fields of a `probe` request, which measures the link to one peer.
 package struct ProbePlan: Codable, Sendable {

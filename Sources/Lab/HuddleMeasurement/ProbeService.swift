@@ -1,4 +1,5 @@
 package import Huddle
+package import HuddleClient
 import MeshEngine
 import MeshNet
 import MeshTransport

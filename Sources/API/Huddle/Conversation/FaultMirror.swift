@@ -1,3 +1,4 @@
+import HuddleClient
 package import MeshFaults
 import MeshWire
 

@@ -1,3 +1,5 @@
+package import HuddleClient
+
 /// The part of a node's status that the programs on its machine need.
 package struct LocalNodeStatus: Decodable, Sendable {
     private struct Process: Decodable {

@@ -1,4 +1,5 @@
 import FoundationEssentials
+import HuddleClient
 import MeshCrypto
 import MeshWire
 

@@ -1,3 +1,4 @@
+import HuddleStorage
 import MeshCrypto
 import MeshEngine
 import MeshSession
@@ -23,7 +24,9 @@ public struct KeptRoom: Hashable, Sendable, Identifiable {
 
 extension Node {
     /// The rooms whose state ``Room/leave()`` has kept, the latest first.
-    public var keptRooms: [KeptRoom] { storage.keptRooms }
+    public var keptRooms: [KeptRoom] {
+        storage.keptRooms.map { KeptRoom($0.room, name: $0.name, path: $0.path) }
+    }
 
     /// Opens a kept room again, with its values, logs and state machines.
     ///
@@ -40,7 +43,8 @@ extension Node {
             )
         }
         var random: SystemSecrets = SystemSecrets()
-        guard let stored = try storage.load(kept.room), stored.standing == .left,
+        guard let stored = try reading({ () throws(StorageError) in try storage.load(kept.room) }),
+            stored.standing == .left,
             let room = try await resume(stored.record(recoveredBy: id, using: &random))
         else { throw HuddleError(.noRoom, "the room '\(kept.name)' is no longer kept") }
         // The stored view may wait for members that can no longer connect.

@@ -1,3 +1,4 @@
+import HuddleStorage
 import MeshConsensus
 import MeshCrypto
 import MeshEngine
@@ -58,7 +59,11 @@ extension Node {
     ) async throws(HuddleError) -> Room? {
         await waitForCleanup()
         try requireNoRoom()
-        guard var record = try storage.load(for: id, named: name) else { return nil }
+        guard
+            var record = try reading({ () throws(StorageError) in
+                try storage.load(for: id, named: name)
+            })
+        else { return nil }
         record.policy = record.policy ?? policy?.inner
         stay.hasLeftAvailable = storage.isOutdated && record.policy == nil
         if !addresses.isEmpty { dial(addresses) }
@@ -97,7 +102,9 @@ extension Node {
     func resume(_ record: MeshEngine.RoomRecord) async throws(HuddleError) -> Room? {
         try requireNoRoom()
         guard !Task.isCancelled else { throw .cancelled }
-        let state: RecoveredState? = try storage.loadState(of: record.secret.room)
+        let state: RecoveredState? = try reading { () throws(StorageError) in
+            try storage.loadState(of: record.secret.room)
+        }
         let membership: MembershipID = membership
         stay.roomName = record.name
         storage.record = record

@@ -1,3 +1,4 @@
+import HuddleStorage
 import MeshCrypto
 package import MeshEngine
 import MeshNet

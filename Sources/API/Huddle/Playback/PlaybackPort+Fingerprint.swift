@@ -1,3 +1,4 @@
+import HuddleStorage
 import MeshEngine
 import MeshCrypto
 package import MeshWire

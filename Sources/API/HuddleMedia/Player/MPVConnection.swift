@@ -1,4 +1,5 @@
-package import Huddle
+import Huddle
+package import HuddleClient
 package import MeshWire
 
 /// One end of mpv's JSON IPC: bytes in, replies and events out; commands in, bytes out.

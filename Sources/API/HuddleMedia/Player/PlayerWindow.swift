@@ -1,4 +1,5 @@
 import Huddle
+import HuddleClient
 import MeshWire
 
 /// The keys and the text overlay of mpv's window, as IPC commands that need no Lua.

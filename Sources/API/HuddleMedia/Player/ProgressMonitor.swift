@@ -1,4 +1,5 @@
 import Huddle
+import HuddleClient
 import MeshWire
 
 /// Tells a still picture from a stall, and notices a player that no longer responds.

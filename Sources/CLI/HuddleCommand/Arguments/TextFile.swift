@@ -1,6 +1,7 @@
 import Foundation
 import Glibc
 import Huddle
+import HuddleClient
 import HuddleConsole
 
 /// A text file that the user has named, and in which a guessed character set would corrupt data.

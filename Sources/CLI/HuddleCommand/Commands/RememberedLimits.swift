@@ -1,4 +1,5 @@
 import Huddle
+import HuddleClient
 import HuddleConsole
 
 /// The options of `huddle up` that narrow access, which hold at later starts until others replace them.

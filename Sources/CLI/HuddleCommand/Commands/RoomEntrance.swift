@@ -1,6 +1,8 @@
 import Huddle
+import HuddleClient
 import HuddleConsole
 import HuddleControl
+import HuddleStorage
 import MeshCrypto
 import MeshWire
 

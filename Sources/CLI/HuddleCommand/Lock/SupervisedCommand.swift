@@ -1,5 +1,6 @@
 import Glibc
 import Huddle
+import HuddleClient
 import HuddleConsole
 import MeshNet
 import MeshWire

@@ -1,4 +1,5 @@
-package import Huddle
+import Huddle
+package import HuddleClient
 import MeshCrypto
 import MeshNet
 import MeshWire

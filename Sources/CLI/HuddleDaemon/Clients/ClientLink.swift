@@ -1,4 +1,5 @@
 package import Huddle
+package import HuddleClient
 
 /// What a daemon tells a client.
 package enum ClientOutput: Sendable {

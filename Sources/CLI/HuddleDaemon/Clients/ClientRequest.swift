@@ -1,4 +1,5 @@
-package import Huddle
+import Huddle
+package import HuddleClient
 
 /// What a response repeats of its request.
 package struct RequestTag: Sendable {

@@ -1,4 +1,5 @@
 import Huddle
+import HuddleClient
 import MeshContent
 import MeshNet
 import MeshStore

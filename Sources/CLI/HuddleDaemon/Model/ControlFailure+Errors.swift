@@ -1,5 +1,6 @@
 import GroupActivities
 package import Huddle
+package import HuddleClient
 
 // What the node's errors are in the words of the control socket.
 extension ControlFailure {

@@ -1,4 +1,5 @@
 import Huddle
+import HuddleClient
 
 /// The value of `event` in a line sent to subscribers.
 package enum EventKind: String, Sendable {

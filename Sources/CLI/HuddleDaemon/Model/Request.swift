@@ -1,4 +1,5 @@
-package import Huddle
+import Huddle
+package import HuddleClient
 package import HuddleMeasurement
 
 /// A request to a daemon; on the control socket, `op` selects the case and the labels are the other keys.

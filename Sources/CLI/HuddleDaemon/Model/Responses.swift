@@ -1,4 +1,5 @@
-package import Huddle
+import Huddle
+package import HuddleClient
 
 package struct PeerList: Codable, Sendable {
     package let peers: [PeerInfo]

@@ -1,3 +1,4 @@
+package import HuddleClient
 import MeshWire
 package import Huddle
 

@@ -1,4 +1,5 @@
 import Huddle
+import HuddleClient
 
 /// The response to `room.policy`.
 package struct PolicyInfo: Codable, Sendable {

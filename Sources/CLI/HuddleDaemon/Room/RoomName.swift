@@ -1,4 +1,6 @@
 package import Huddle
+import HuddleClient
+import HuddleStorage
 
 /// Keeps a node from creating a second room of a name that it knows, which would grant the same locks.
 package enum RoomName {

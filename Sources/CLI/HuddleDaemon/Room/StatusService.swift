@@ -1,5 +1,6 @@
 import FoundationEssentials
 import Huddle
+import HuddleClient
 import MeshCrypto
 import MeshEngine
 import MeshFaults

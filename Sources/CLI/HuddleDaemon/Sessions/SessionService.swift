@@ -1,4 +1,5 @@
 import Huddle
+import HuddleClient
 import MeshWire
 
 /// Finds, starts and joins the sessions that requests name.

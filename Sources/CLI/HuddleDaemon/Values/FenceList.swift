@@ -1,4 +1,5 @@
-package import Huddle
+import Huddle
+package import HuddleClient
 import MeshWire
 
 /// The fences of the locks under which a client writes; its text is that of `fence` and of HUDDLE_FENCE.

@@ -1,4 +1,5 @@
 package import Huddle
+package import HuddleClient
 
 /// A body that may be too large to encode on the node's thread.
 package protocol LargeBody: Encodable, Sendable {

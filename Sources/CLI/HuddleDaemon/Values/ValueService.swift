@@ -1,4 +1,5 @@
 import Huddle
+import HuddleClient
 import MeshWire
 
 /// Reads and writes the values of sessions; a `session` of `nil` is the room's.

@@ -1,4 +1,5 @@
 import Huddle
+import HuddleClient
 
 /// The conditions of a request to write, all of which must hold.
 struct WriteConditions {

@@ -1,4 +1,5 @@
 package import Huddle
+import HuddleClient
 package import HuddleConsole
 package import HuddleMedia
 import MeshContent

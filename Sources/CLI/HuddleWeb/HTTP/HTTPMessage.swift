@@ -1,4 +1,5 @@
 import Huddle
+import HuddleClient
 import MeshStore
 
 /// The head of a request.

@@ -1,6 +1,7 @@
 import CMicrohttpd
 import Glibc
 import Huddle
+import HuddleClient
 package import HuddleConsole
 package import MeshWire
 import Synchronization

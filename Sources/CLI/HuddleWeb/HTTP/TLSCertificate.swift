@@ -1,6 +1,7 @@
 import CGnuTLS
 import Foundation
 package import Huddle
+import HuddleClient
 package import HuddleConsole
 import MeshStore
 import MeshWire

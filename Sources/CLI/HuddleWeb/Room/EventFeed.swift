@@ -1,5 +1,6 @@
 import Foundation
 import Huddle
+import HuddleClient
 import Synchronization
 
 /// The latest value of each named section, for server-sent events.

@@ -1,5 +1,6 @@
 import Glibc
 package import Huddle
+import HuddleClient
 package import HuddleConsole
 import HuddleControl
 import MeshNet

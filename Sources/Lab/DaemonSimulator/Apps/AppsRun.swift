@@ -1,4 +1,5 @@
 package import Huddle
+import HuddleClient
 import HuddleTesting
 import MeshWire
 

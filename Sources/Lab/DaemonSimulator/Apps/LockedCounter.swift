@@ -1,4 +1,5 @@
 import Huddle
+import HuddleClient
 import MeshWire
 
 /// Runs a script under `huddle lock` that reads a counter, pauses, and writes it without a condition.

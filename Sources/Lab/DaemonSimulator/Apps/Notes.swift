@@ -1,4 +1,5 @@
 import Huddle
+import HuddleClient
 import MeshWire
 
 /// A neighbor of the applications that writes mergeable values, so that the sides have something to merge.

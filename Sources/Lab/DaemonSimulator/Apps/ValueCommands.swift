@@ -1,4 +1,5 @@
 import Huddle
+import HuddleClient
 import MeshWire
 
 /// Reads and writes the room's values as `huddle values` does, on one connection for each request.

@@ -1,4 +1,5 @@
 import Huddle
+import HuddleClient
 import MeshWire
 
 /// Writes and deletes small mergeable values: some under keys of one process, and some under keys that all share.

@@ -1,4 +1,5 @@
 import Huddle
+import HuddleClient
 import MeshWire
 
 /// Imports up to two megabytes of mergeable values at a time, under new keys or under the same ones on two sides.

@@ -1,6 +1,7 @@
 import Foundation
 import Glibc
 import Huddle
+import HuddleClient
 import HuddleConsole
 import HuddleMedia
 import MeshNet

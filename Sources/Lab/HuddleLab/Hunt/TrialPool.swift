@@ -1,4 +1,5 @@
 import Huddle
+import HuddleClient
 import HuddleConsole
 
 /// Performs trials side by side, as many at a time as the machine keeps up with.

@@ -1,5 +1,6 @@
 import Foundation
 import Huddle
+import HuddleClient
 
 /// What a line of a program's standard output means to the lab.
 enum ProgramLine {

@@ -1,4 +1,5 @@
 import Huddle
+import HuddleClient
 import HuddleConsole
 
 /// Decides whether a run can begin: its servers, or its programs with `ready`, must be ready.

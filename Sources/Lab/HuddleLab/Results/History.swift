@@ -1,4 +1,5 @@
 import Huddle
+import HuddleClient
 import HuddleConsole
 
 /// The JSON lines that a run's programs printed, and its faults, in order of time.

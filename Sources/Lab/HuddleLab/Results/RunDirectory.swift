@@ -1,5 +1,6 @@
 import Foundation
 import Huddle
+import HuddleClient
 package import HuddleConsole
 
 /// The folder that receives the results of an experiment.

@@ -1,5 +1,7 @@
 import Huddle
+import HuddleClient
 import HuddleConsole
+import HuddleStorage
 import HuddleTesting
 import MeshWire
 import Synchronization

@@ -1,4 +1,5 @@
 import Huddle
+import HuddleClient
 import HuddleConsole
 import MeshFaults
 import MeshWire

@@ -145,7 +145,10 @@ package final class ControlClient {
     }
 
     /// Makes a request without blocking the thread for its response; a `timeout` of `nil` waits until cancellation.
-    func request(_ op: String, timeout: Duration?) async throws(ControlFailure) -> ControlReply {
+    package func request(
+        _ op: String,
+        timeout: Duration?
+    ) async throws(ControlFailure) -> ControlReply {
         let request: Pending = try send(op)
         let deadline: Instant = timeout.map { SystemClock.now() + $0 } ?? .distantFuture
         while waitReadable([descriptor], until: SystemClock.now()) != [true] {

@@ -1,5 +1,5 @@
 package import MeshConsensus
-import MeshCrypto
+package import MeshCrypto
 import MeshNet
 import MeshStore
 import MeshWire
@@ -25,13 +25,13 @@ package final class MemoryDisk: Sendable {
 
     private static let syncTime: Duration = .milliseconds(2)
 
-    let isDurable: Bool
+    package let isDurable: Bool
     private let state: Mutex<State> = Mutex(State())
 
     package init(isDurable: Bool) { self.isDurable = isDurable }
 
     /// The key of the machine's first node.
-    var identity: Identity? {
+    package var identity: Identity? {
         get { state.withLock { $0.identity } }
         set { state.withLock { $0.identity = newValue } }
     }

@@ -1,10 +1,10 @@
-/// Why a node must not resume the room that it stored last.
-package enum Rejection: Hashable, Sendable {
-    /// A member removed this node.
-    case removed
-    /// The room does not list this node's key, as in a copied home whose key was replaced.
-    case unknownKey
+package import HuddleStorage
 
+extension HuddleError {
+    init(_ error: StorageError) { self.init(.roomFile, error.description, hint: error.hint) }
+}
+
+extension Rejection {
     package var explanation: String {
         switch self {
         case .removed: LogEvent.evicted

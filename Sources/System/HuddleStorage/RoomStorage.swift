@@ -1,16 +1,16 @@
-import MeshConsensus
+package import MeshConsensus
 import MeshCrypto
-import MeshEngine
-import MeshNet
+package import MeshEngine
+package import MeshNet
 import MeshSession
-import MeshStore
-import MeshWire
+package import MeshStore
+package import MeshWire
 import Synchronization
 
 /// Keeps the room's record and state on disk, so that the node can resume it.
 ///
 /// Confined to the node's thread. The disk is used on another, in the order of the calls.
-final class RoomStorage {
+package final class RoomStorage {
     /// A continuation that the first of two callers resumes.
     private final class Waiter: Sendable {
         let continuation: Mutex<CheckedContinuation<Void, Never>?> = Mutex(nil)
@@ -19,30 +19,30 @@ final class RoomStorage {
     }
 
     /// The record of the current room.
-    var record: MeshEngine.RoomRecord?
+    package var record: MeshEngine.RoomRecord?
     private var lock: InstanceLock?
     /// What was saved last.
     private var saved: MeshStore.RoomRecord?
     /// Why the record or the state could not be written last time.
-    var failure: String? { health.failure }
+    package var failure: String? { health.failure }
     /// Whether the node keeps a room's state in a database, rather than in memory only.
-    var storesState: Bool { database != nil }
+    package var storesState: Bool { database != nil }
     /// Whether the disk does not finish an operation.
-    var isHung: Bool { health.hang != nil }
+    package var isHung: Bool { health.hang != nil }
     /// The damage that was found, apart from ``damagedPath``.
-    var notes: [String] { health.notes }
+    package var notes: [String] { health.notes }
     /// The path of a damaged database that was set aside.
-    private(set) var damagedPath: String?
+    package private(set) var damagedPath: String?
     /// Why the room that was stored last cannot be resumed, until the node is in another one.
-    private(set) var rejection: Rejection?
+    package private(set) var rejection: Rejection?
 
     /// `nil` unless the node has real files.
-    let invites: InviteStore?
+    package let invites: InviteStore?
     /// Whether the loaded room may be an older copy than the one that this node last ran with.
-    private(set) var mayBeRestored: Bool = false
+    package private(set) var mayBeRestored: Bool = false
 
     /// Whether the loaded room's record was from before policies could be changed.
-    private(set) var isOutdated: Bool = false
+    package private(set) var isOutdated: Bool = false
     /// `nil` for a node without files.
     private let store: (any RoomFiles)?
     private let database: (any StateDatabase)?
@@ -59,7 +59,7 @@ final class RoomStorage {
     private var durableRoom: RoomID?
     private var lastPath: (room: RoomID, path: String)?
 
-    init(_ store: RoomStore?, database: (any StateDatabase)?) {
+    package init(_ store: RoomStore?, database: (any StateDatabase)?) {
         self.store = store
         invites = store.map { InviteStore(folder: $0.path) }
         folder = store.map { FolderWatch($0.path) }
@@ -73,11 +73,11 @@ final class RoomStorage {
     }
 
     /// Keeps other nodes from using this identity and its files, until ``unlock()``.
-    func hold(_ lock: InstanceLock?) { self.lock = lock }
+    package func hold(_ lock: InstanceLock?) { self.lock = lock }
 
-    func unlock() { lock = nil }
+    package func unlock() { lock = nil }
 
-    init(_ disk: MemoryDisk, on loop: EventLoop) {
+    package init(_ disk: MemoryDisk, on loop: EventLoop) {
         (store, folder, isReal) = (disk, nil, false)
         invites = nil
         database = disk.isDurable ? disk : nil
@@ -85,13 +85,13 @@ final class RoomStorage {
     }
 
     /// Adds a message to ``notes``.
-    func note(_ damage: String) { health.note(damage) }
+    package func note(_ damage: String) { health.note(damage) }
 
     /// Runs an operation on the disk's thread, after the earlier ones.
-    func enqueue(_ operation: @escaping @Sendable () -> Void) { schedule(true, operation) }
+    package func enqueue(_ operation: @escaping @Sendable () -> Void) { schedule(true, operation) }
 
     /// Waits for the operations so far, unless the disk hangs.
-    func flush() async {
+    package func flush() async {
         guard health.hang == nil else { return }
         let waiter: Waiter = Waiter()
         var watchdog: Task<Void, any Error>?
@@ -108,7 +108,7 @@ final class RoomStorage {
     }
 
     /// A room that this node was removed from is resumed only by a new invitation, with its values.
-    func save(_ room: StoredRoom, name: String) {
+    package func save(_ room: StoredRoom, name: String) {
         record = room.record
         rejection = room.standing == .removed ? .removed : nil
         guard !room.record.isTemporary else { return }
@@ -161,7 +161,7 @@ final class RoomStorage {
     }
 
     /// Saves the record again if that failed, and restores the files that were deleted.
-    func repair() {
+    package func repair() {
         guard health.hang == nil, saved != nil else { return }
         schedule(health[.record] != nil) { [database, repair = makeRepair()] in
             repair()
@@ -188,7 +188,7 @@ final class RoomStorage {
     }
 
     /// Calls `completion` when the write and the record that it depends on are on disk, or have failed.
-    func write(
+    package func write(
         _ write: StorageWrite,
         completion: @escaping @Sendable (StorageWrite.Outcome) -> Void
     ) {
@@ -225,10 +225,10 @@ final class RoomStorage {
         if isReal { yieldProcessor() }
     }
 
-    func closeDatabase() { if let database { enqueue { database.close() } } }
+    package func closeDatabase() { if let database { enqueue { database.close() } } }
 
     /// When the open database was created, in Unix milliseconds.
-    var databaseCreated: Int64? {
+    package var databaseCreated: Int64? {
         guard isReal, let path = openRoom.flatMap(databasePath(of:)) else { return nil }
         return FilePath(path).createdMilliseconds
     }
@@ -239,14 +239,14 @@ final class RoomStorage {
     }
 
     /// Overwrites a room's record, and keeps its state for a later invitation or recovery.
-    func forgetSecrets(of room: StoredRoom, name: String) {
+    package func forgetSecrets(of room: StoredRoom, name: String) {
         var random: SystemSecrets = SystemSecrets()
         closeDatabase()
         save(encode(room.afterLeaving(overwritingWith: &random), name: name))
     }
 
     /// Deletes a room's files; ``failure`` says why if some remain.
-    func delete(_ room: RoomID) {
+    package func delete(_ room: RoomID) {
         guard let store else { return }
         (saved, openRoom) = (nil, nil)
         closeDatabase()
@@ -262,7 +262,7 @@ final class RoomStorage {
     }
 
     /// The rooms whose state this node can go on from.
-    var roomsWithState: [RoomID] {
+    package var roomsWithState: [RoomID] {
         guard let store, database != nil, let records = try? store.load().records else { return [] }
         return records.map(\.room).filter(store.hasDatabase)
     }
@@ -277,7 +277,7 @@ final class RoomStorage {
     }
 
     /// Reads a room's state; a damaged one is set aside for the other members to replace.
-    func loadState(of room: RoomID) throws(HuddleError) -> RecoveredState? {
+    package func loadState(of room: RoomID) throws(StorageError) -> RecoveredState? {
         guard let database, let path = store?.databasePath(room) else { return nil }
         openRoom = room
         upgradeRecord(of: room)
@@ -305,34 +305,35 @@ final class RoomStorage {
             damagedPath = database.setAside(path)
             return nil
         } catch {
-            throw HuddleError(.roomFile, "\(error)")
+            throw StorageError("\(error)")
         }
     }
 
     /// Returns the room that was stored last, unless that room has rejected the node with this key.
-    func load(
+    package func load(
         for key: NodeID,
         named name: String? = nil
-    ) throws(HuddleError) -> MeshEngine.RoomRecord? {
+    ) throws(StorageError) -> MeshEngine.RoomRecord? {
         guard let room = try load(nil, named: name) else { return nil }
         rejection = room.standing == .removed ? .removed : room.rejects(key) ? .unknownKey : nil
         return rejection == nil ? room.record : nil
     }
 
     /// The rooms that the node has left without deleting their state, the latest first.
-    var keptRooms: [KeptRoom] {
+    package var keptRooms: [(room: RoomID, name: String, path: String)] {
         guard let store, let records = try? store.load().records else { return [] }
         return records.filter { file in
             (try? RecordState(decoding: file.state))?.room(in: file).standing == .left
                 && store.hasDatabase(file.room)
         }
-        .map { KeptRoom($0.room, name: $0.name, path: store.databasePath($0.room)) }
+        .map { ($0.room, $0.name, store.databasePath($0.room)) }
     }
 
-    func hasDatabase(of room: RoomID) -> Bool { store?.hasDatabase(room) == true }
+    package func hasDatabase(of room: RoomID) -> Bool { store?.hasDatabase(room) == true }
 
     /// Returns the given room, or else the last one that the node has not left of its own will.
-    func load(_ id: RoomID?, named name: String? = nil) throws(HuddleError) -> StoredRoom? {
+    package func load(_ id: RoomID?, named name: String? = nil) throws(StorageError) -> StoredRoom?
+    {
         guard let store else { return nil }
         do {
             let contents = try store.load()
@@ -352,17 +353,16 @@ final class RoomStorage {
             // The room of that name may be one that cannot be read, and must not get a twin.
             if name != nil, let failure = contents.failures.first { throw failure }
             if name != nil, let path = contents.orphans.first {
-                throw HuddleError(.roomFile, Self.orphanNote(path))
+                throw StorageError(Self.orphanNote(path))
             }
             return nil
         } catch is WireError {
-            throw HuddleError(
-                .roomFile,
+            throw StorageError(
                 "the saved room has a format that this version does not support",
                 hint: "upgrade Huddle, or remove \(store.path) to discard the room"
             )
         } catch {
-            throw HuddleError(.roomFile, "\(error)")
+            throw StorageError("\(error)")
         }
     }
 }

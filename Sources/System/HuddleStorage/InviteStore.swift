@@ -1,5 +1,5 @@
-import MeshCrypto
-import MeshEngine
+package import MeshCrypto
+package import MeshEngine
 import MeshStore
 import Synchronization
 
@@ -7,7 +7,7 @@ import Synchronization
 ///
 /// Whenever their state is in doubt, they end: a link that is lost can be replaced, but one that
 /// returns lets somebody in.
-final class InviteStore: Sendable {
+package final class InviteStore: Sendable {
     private static let name: String = "invites"
     private static let byteLimit: Int = 1 << 18
 
@@ -17,10 +17,10 @@ final class InviteStore: Sendable {
     init(folder: String) { self.folder = folder }
 
     /// Why the file differs from what was last saved.
-    var failure: String? { lastFailure.withLock { $0 } }
+    package var failure: String? { lastFailure.withLock { $0 } }
 
     /// Returns the invitations of the room with this secret; `warn` hears why they were dropped.
-    func load(for secret: RoomSecret, warn: (String) -> Void) -> [LastingInvites.Entry] {
+    package func load(for secret: RoomSecret, warn: (String) -> Void) -> [LastingInvites.Entry] {
         let path: FilePath = FilePath("\(folder)/\(Self.name)")
         let reason: String
         do {
@@ -37,7 +37,7 @@ final class InviteStore: Sendable {
     }
 
     /// Replaces the file, and returns whether that is durable; it waits for the disk.
-    func save(_ invites: LastingInvites?) -> Bool {
+    package func save(_ invites: LastingInvites?) -> Bool {
         var failure: String?
         do throws(FileError) {
             if let invites, !invites.entries.isEmpty {
