@@ -207,6 +207,14 @@ struct MergeNegotiator: Sendable {
         guard let view = context.view, offer.nonce != 0, !context.peers.isDistrusted(process.tag),
             offer.summary.epoch.proposer == process.tag, view.member(tag: process.tag) == nil
         else { return }
+        // A draft can take a minute to arrive, and no merge begins meanwhile, not even a prepared one.
+        if !drafts.hasSpace(now: context.now), drafts.incoming?.source != process,
+            peer != process || verdict == nil,
+            Negotiation(with: process, view: view, &context).leadsToDraft(offer, context)
+        {
+            if peer == process { cancel() }
+            return context.send(.mergeEnd(nonce: offer.nonce), to: process)
+        }
         if peer != process {
             let isFetchingDraft: Bool =
                 drafts.incoming?.source == process && drafts.prepared(context) == nil

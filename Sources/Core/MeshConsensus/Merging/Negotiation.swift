@@ -113,6 +113,13 @@ struct Negotiation: Sendable {
         return !view.isOwn || !history.covers(theirs.committedPrimary)
     }
 
+    /// Returns whether the sender of an offer is going to lose, and to answer with a draft.
+    func leadsToDraft(_ offer: Message.MergeOffer, _ context: Context) -> Bool {
+        mine.outranks(offer.summary)
+            && (offer.bulk != .small
+                || BranchMerger(context.log).isLarge(for: offer.summary.history))
+    }
+
     /// Returns whether to drop this negotiation for one with another leader.
     func yields(to other: ProcessID) -> Bool { verdict == nil && other.tag < peer.tag }
 
