@@ -178,7 +178,7 @@ let package = Package(
         layer(
             "CLI/HuddleDaemon",
             [
-                "HuddleClient", "HuddleMeasurement", "HuddleText",
+                "HuddleStorage", "HuddleClient", "HuddleMeasurement", "HuddleText",
                 "Huddle", "GroupActivities", "MeshEngine", "MeshFaults", "MeshNet", "MeshTransport",
                 "MeshCrypto", "MeshStore", "MeshContent", "MessageCoding", "MeshWire",
             ]

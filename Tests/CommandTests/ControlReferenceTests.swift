@@ -1,5 +1,6 @@
 import Foundation
 import Huddle
+import HuddleClient
 import Testing
 
 @testable import HuddleControl

@@ -63,11 +63,13 @@ struct MembershipTests {
         let owner = try fingerprint(room[1])
         try room[0].eventually("[ $(huddle status | grep -c 'program of \(owner.prefix(8))') = 2 ]")
         let session = try await hostRoom.start("game")
-        for program in [first, second] { try await program.catchUp() }
-        let joined = try await Session(id: session.id, node: first).join()
+        for program in [first, second] {
+            try await program.perform { try await $0.stay.commands.catchUp() }
+        }
+        let joined = try await first.session(session.id).join()
         try await session.ban(joined.participantID)
         await #expect(throws: (any Error).self) {
-            try await Session(id: session.id, node: second).join()
+            try await second.session(session.id).join()
         }
         let updates = await second.updates()
         try await hostRoom.remove(

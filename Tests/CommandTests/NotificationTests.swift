@@ -79,11 +79,9 @@ struct NotificationTests {
         let guest = try await room[0].guest(of: room.link())
         try room[1].eventually("huddle status | grep 'session room.*guest'")
         let joined = try #require(await guest.room)
-        try await guest.notices.post(
+        try await joined.post(
             .invitation(1, activity: "chess"),
-            "Chess",
-            in: joined,
-            on: guest
+            "Chess"
         )
         try room[1].shell("touch posted")
         let outcome = run.finish()

@@ -1,5 +1,6 @@
 import Foundation
 import Huddle
+import HuddleClient
 import HuddleConsole
 import Testing
 

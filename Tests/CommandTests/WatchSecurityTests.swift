@@ -1,3 +1,4 @@
+import HuddleClient
 import MeshTimeline
 import Foundation
 import Huddle

@@ -1,4 +1,5 @@
 import Huddle
+import HuddleClient
 import HuddleTesting
 import Testing
 

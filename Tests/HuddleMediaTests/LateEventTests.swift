@@ -1,4 +1,5 @@
 import Huddle
+import HuddleClient
 import MeshPlayback
 import MeshWire
 import Testing

@@ -1,4 +1,5 @@
 import Huddle
+import HuddleClient
 import HuddleMedia
 import MeshWire
 import Testing

@@ -36,8 +36,8 @@ struct AudienceTests {
         }
 
         func add(_ entry: JournalEntry) async throws -> Huddle.Attachment {
-            try await participant.run { [sharing, node = participant.node] in
-                try await JournalOperations(session: sharing.session.key).submit(entry, on: node)
+            try await participant.run { [sharing] in
+                try await sharing.session.handle.perform { try await $0.journal.submit([entry])[0] }
             }
         }
 

@@ -27,7 +27,8 @@ struct BatchTests {
         }
         var participants = [first]
         for name in ["B", "C"] { participants.append(try await simulation.participant(name)) }
-        let sessions = participants.map { Session(id: id, node: $0.node) }
+        var sessions: [Session] = []
+        for participant in participants { sessions.append(await participant.node.session(id)) }
         for (participant, session) in zip(participants, sessions) {
             try await participant.run { _ = try await session.join() }
         }

@@ -43,7 +43,7 @@ struct PriorityTests {
     private func join(_ participant: SimulatedParticipant, _ id: SessionID) async throws -> Session
     {
         try await participant.run {
-            let session = Session(id: id, node: participant.node)
+            let session = await participant.node.session(id)
             try await session.join()
             return session
         }

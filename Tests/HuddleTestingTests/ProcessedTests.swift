@@ -19,7 +19,7 @@ struct ProcessedTests {
                 try await #require(await first.node.room).start("org.example.receipts").id
             }
             (sender, receiver) = (first, second)
-            (mine, theirs) = (Session(id: id, node: first.node), Session(id: id, node: second.node))
+            (mine, theirs) = (await first.node.session(id), await second.node.session(id))
             let joined = [(sender, mine), (receiver, theirs)]
             for (participant, session) in joined {
                 try await participant.run { _ = try await session.join() }

@@ -133,8 +133,18 @@ struct ActivityTests {
     @Test("the same activity started by both at once is one session") func same() async throws {
         let pair = try await Pair()
         let activity = Activity(identifier: "play", payload: [1])
-        async let one = pair.anna.activate(activity, options: .init(), expected: .zero)
-        async let other = pair.ben.activate(activity, options: .init(), expected: .zero)
+        async let one = pair.anna.activate(
+            identifier: activity.identifier,
+            payload: activity.payload,
+            metadata: activity.metadata,
+            expected: .zero
+        )
+        async let other = pair.ben.activate(
+            identifier: activity.identifier,
+            payload: activity.payload,
+            metadata: activity.metadata,
+            expected: .zero
+        )
         let (mine, yours) = (try await one, try await other)
         #expect(mine.session.id == yours.session.id)
         #expect(mine.isNew != yours.isNew)

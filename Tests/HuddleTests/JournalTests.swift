@@ -10,7 +10,7 @@ import Testing
 extension Node {
     /// Whether no byte of any attachment is here.
     fileprivate var keepsNothing: Bool {
-        driver.engine.attachments.known.isEmpty && contents.files.isEmpty
+        driver.knownContents.isEmpty && read(\.contents.files).isEmpty
     }
 }
 
@@ -200,7 +200,7 @@ struct JournalTests {
             size: 5,
             root: ContentID(words: (1, 2, 3, 4))
         )
-        _ = try await pair.anna.submit(.addAttachment(nobody), session: pair.mine.key)
+        try await pair.mine.handle.submit(.addAttachment(nobody))
         var sets = await pair.mine.journal.attachments.makeAsyncIterator()
         let entry = try #require(await sets.next()?.first)
         let load = pair.mine.journal.load(entry)
@@ -220,7 +220,7 @@ struct JournalTests {
             size: 5,
             root: added.content
         )
-        _ = try await pair.anna.submit(.addAttachment(liar), session: pair.mine.key)
+        try await pair.mine.handle.submit(.addAttachment(liar))
         var sets = await pair.yours.journal.attachments.makeAsyncIterator()
         var all: [Huddle.Attachment] = []
         while all.count < 2 { all = try #require(await sets.next()) }
@@ -247,7 +247,7 @@ struct JournalTests {
             size: 5,
             root: ContentID(words: (1, 2, 3, 4))
         )
-        _ = try await pair.anna.submit(.addAttachment(nobody), session: pair.mine.key)
+        try await pair.mine.handle.submit(.addAttachment(nobody))
         var sets = await pair.yours.journal.attachments.makeAsyncIterator()
         var all: [Huddle.Attachment] = []
         while all.count < 2 { all = try #require(await sets.next()) }
@@ -283,6 +283,6 @@ struct JournalTests {
 
 extension Node {
     fileprivate func holds(_ content: ContentID) -> Bool {
-        driver.engine.attachments.holding(content) == .all
+        driver.holding(content) == .all
     }
 }

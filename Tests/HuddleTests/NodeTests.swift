@@ -42,8 +42,8 @@ struct Stage {
 extension Node {
     /// The addresses in the room file, once what is being written is.
     fileprivate func storedAddresses() async throws -> [SocketAddress]? {
-        await storage.flush()
-        return try storage.load(for: id)?.addresses
+        await perform { await $0.rooms.storage.flush() }
+        return try read { try $0.rooms.record()?.addresses }
     }
 
     nonisolated var address: SocketAddress { SocketAddress(127, 0, 0, 1, port: port) }
@@ -328,7 +328,9 @@ struct NodeTests {
         let room = try #require(try await second.resumeRoom())
         #expect(await room.view?.members.count == 2)
         // The new process tells its name once it is in.
-        try await waitUntil { await second.members.map(\.name) == ["anna", "ben"] }
+        try await waitUntil {
+            await second.read(\.stay.members.all).map(\.name) == ["anna", "ben"]
+        }
         await second.stop()
         await anna.stop()
     }
@@ -348,10 +350,10 @@ struct NodeTests {
                 return error
             }
         }
-        try await waitUntil { await ben.entry == .joining }
+        try await waitUntil { await ben.read(\.membership.entry) == .joining }
         try await ben.leaveRoom()
         #expect(await attempt.value == .cancelled)
-        #expect(await ben.entry == nil)
+        #expect(await ben.read(\.membership.entry) == nil)
         await #expect(throws: HuddleError.self) { try await ben.leaveRoom() }
         #expect(try await ben.createRoom(named: "own").name == "own")
         await ben.stop()
@@ -365,13 +367,13 @@ struct NodeTests {
         _ = try await first.createRoom(named: "hall")
         await first.stop()
         let second = try await stage.start("ben")
-        #expect(await second.roomToResume() == "hall")
+        #expect(await second.perform { await $0.rooms.roomToResume() } == "hall")
         let attempt = Task { try await second.resumeRoom() }
-        try await waitUntil { await second.entry == .resuming }
+        try await waitUntil { await second.read(\.membership.entry) == .resuming }
         try await second.leaveRoom()
         let error = await #expect(throws: HuddleError.self) { try await attempt.value }
         #expect(error?.kind == .cancelled)
-        #expect(await second.roomToResume() == nil)
+        #expect(await second.perform { await $0.rooms.roomToResume() } == nil)
         #expect(try await second.resumeRoom() == nil)
         await second.stop()
     }

@@ -86,16 +86,16 @@ import Testing
         let room = try await ben.join(hall)
         await hall.shared.waitForParticipants(2)
         let session = try await hall.start("test.notices")
-        try await ben.catchUp()
+        try await ben.perform { try await $0.stay.commands.catchUp() }
         let all = await room.notices()
-        let theirs = Session(id: session.id, node: ben)
+        let theirs = await ben.session(session.id)
         let own = await theirs.notices
 
         try await session.notify("paused")
         await #expect(throws: MessengerError.tooLarge(size: 1025, limit: 1024)) {
             try await session.notify(String(repeating: "a", count: 1025))
         }
-        try await anna.notices.post(.invitation(7, activity: "a.b"), "Film", in: hall, on: anna)
+        try await hall.post(.invitation(7, activity: "a.b"), "Film")
         var words: [String] = []
         for await notice in all {
             words.append("\(notice.who) \(notice.text)")
@@ -117,11 +117,9 @@ import Testing
         let flood = await room.notices()
         let begin = ContinuousClock.now
         for number in 0..<20 {
-            try await anna.notices.post(
+            try await hall.post(
                 .invitation(7, activity: "a.b"),
-                "\(number)",
-                in: hall,
-                on: anna
+                "\(number)"
             )
         }
         // Once the last one is delivered, all are.
@@ -130,7 +128,7 @@ import Testing
             channel: Channel(kind: .notice),
             payloads: [NoticeBody(subject: .invitation(7, activity: "a.b"), text: "20").bytes]
         )
-        try await anna.send(last, in: hall.membership, until: .finished)
+        try await hall.shared.handle.send(last, until: .finished)
         let refilled = Int((ContinuousClock.now - begin) / .milliseconds(200))
         let dropped = Int(await ben.messageStatistics.refused)
         let shown = 21 - dropped

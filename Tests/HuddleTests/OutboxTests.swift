@@ -6,13 +6,9 @@ import Testing
 
 @testable import Huddle
 
-extension MembershipID {
-    fileprivate static let first = MembershipCounter().current
-}
-
 extension SendQueue {
     fileprivate func postInAdvance(_ message: OutboundMessage) -> Bool {
-        postInAdvance(message, in: .first)
+        postInAdvance(message, in: SendKey(session: message.session, stay: 0))
     }
 }
 
@@ -23,7 +19,7 @@ struct OutboxTests {
 
     init() throws {
         queue = SendQueue(loop: try EventLoop())
-        queue.open(SessionKey(id: session, membership: .first))
+        queue.open(SendKey(session: session, stay: 0), failures: FailureSink(FailureLog()))
     }
 
     private func message(_ byte: UInt8, on channel: String = "x", bytes: Int = 1) -> OutboundMessage

@@ -12,6 +12,16 @@ import Testing
         }
     }
 
+    @Test("only a node's driver reaches its engine") func engine() {
+        let files = SourceTree.sources.filter {
+            $0.module == "Huddle" && !$0.path.hasPrefix("Sources/API/Huddle/Driver/")
+        }
+        #expect(files.count > 100)
+        for file in files where SourceTree.text(file.path).contains("driver.engine") {
+            Issue.record("\(file.path) reads the engine, and should use its port")
+        }
+    }
+
     @Test("C libraries are imported by their wrappers alone") func wrappers() {
         for file in SourceTree.sources {
             for module in file.imports {

@@ -76,7 +76,7 @@ enum Layers {
             "MeshWire",
         ],
         "HuddleDaemon": [
-            "HuddleClient", "HuddleMeasurement", "HuddleText",
+            "HuddleStorage", "HuddleClient", "HuddleMeasurement", "HuddleText",
             "Huddle", "GroupActivities", "MeshEngine", "MeshFaults", "MeshNet", "MeshTransport",
             "MeshCrypto", "MeshStore", "MeshContent", "MessageCoding", "MeshWire",
         ],
@@ -194,7 +194,6 @@ enum Layers {
         "Sources/Core/MeshWire/SipHash.swift",
         "Sources/Core/MeshWire/SocketAddress.swift",
         "Sources/API/Huddle/Streams/Wakeup.swift",
-        "Sources/API/Huddle/Messaging/Node+DirectPost.swift",
         "Sources/API/Huddle/Streams/TaskID.swift",
         "Sources/Core/MeshCrypto/SecretBytes.swift",
         "Sources/Core/MeshCrypto/Sodium.swift",

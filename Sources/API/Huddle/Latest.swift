@@ -10,8 +10,7 @@ import MeshWire
 public struct Latest: Sendable {
     /// What the values are called.
     public let name: String
-    let session: SessionKey
-    let node: Node
+    let session: SessionHandle
 
     /// Shows `value` to all others, in place of the one before.
     ///
@@ -25,48 +24,21 @@ public struct Latest: Sendable {
         guard (1...LatestValues.nameBytes).contains(name.utf8.count) else {
             throw .badChannel(limit: LatestValues.nameBytes)
         }
-        guard case .messaging(.finished(_, let report)) = await publish(value, on: node) else {
-            throw .sessionInvalidated
+        try await session.perform { hub throws(MessengerError) in
+            try await hub.latest.set(value, named: name)
         }
-        if case .tooManyChannels(let limit) = report.refusal { throw .tooManyValues(limit: limit) }
-        if report.refusal != nil { throw .sessionInvalidated }
     }
 
     /// What the others show now, in the order of their joins.
     public var all: [(participant: Participant, value: [UInt8])] {
-        get async { await values(on: node) }
+        get async { await session.read { $0.latest.values(named: name) } }
     }
 
     /// What the others show, first as it stands, then as it changes.
     ///
     /// Of each participant the newest is the last. A reader more than 1,024 changes behind loses the oldest.
     public func changes() async -> MailboxSequence<LatestChange> {
-        await node.withHub(of: session) { hub, node in
-            let changes: Broadcast<LatestChange> =
-                hub.observers.latest.first { $0.name == name }?.changes ?? Broadcast(capacity: 1024)
-            hub.observers.latest.removeAll { $0.name == name || $0.changes.subscribers.isEmpty }
-            hub.observers.latest.append((name, changes))
-            return changes.subscribe(
-                startingWith: values(on: node).map { LatestChange(participant: $0, value: $1) }
-            )
-        }
-    }
-
-    private func publish(_ value: [UInt8], on node: isolated Node) async -> Event? {
-        if session.id == .shared { await node.waitForSharedSession() }
-        guard node.isCurrent(session.membership) else { return nil }
-        return await node.perform(cancellation: .ignored) {
-            .messaging(.setLatest($0, session.id, name: name, value: value))
-        }
-    }
-
-    private func values(on node: isolated Node) -> [(participant: Participant, value: [UInt8])] {
-        node.participants(of: session).compactMap { participant in
-            node.driver.engine.messaging.latest(name, of: participant.participantID, in: session.id)
-                .map {
-                    (participant, $0)
-                }
-        }
+        await session.read { $0.latest.subscribe(to: name) }
     }
 }
 
@@ -81,6 +53,6 @@ public struct LatestChange: Hashable, Sendable {
 extension Session {
     /// What each participant shows under `name`, 1 to 64 bytes of UTF-8.
     public func latest(_ name: String) -> Latest {
-        Latest(name: name, session: key, node: node)
+        Latest(name: name, session: handle)
     }
 }

@@ -1,26 +1,27 @@
-import MeshEngine
-import MeshPlayback
 import MeshWire
 import Synchronization
 
-/// What a node publishes for as long as it runs, in any room; any thread may read it.
-final class NodeObservers: Sendable {
+/// What a node publishes for as long as it runs, in any room; any thread may subscribe.
+package final class NodeObservers: Sendable {
     let roomUpdates: Broadcast<RoomUpdate> = Broadcast(capacity: 1024)
-    let peerChanges: Broadcast<(NodeID, PeerChange)> = Broadcast(capacity: 1024)
-    let notices: NoticeRouter = NoticeRouter()
+    package let notices: Broadcast<Notice> = Broadcast(capacity: 256)
+    let sessions: Broadcast<SessionUpdate> = Broadcast(capacity: 1024)
 
-    private let clock: Mutex<ClockMap?> = Mutex(nil)
+    private let makeHandle: Mutex<@Sendable (RoomStay) -> StayHandle?> = Mutex { _ in nil }
 
-    /// Maps the node's clock to the one that the room shares.
-    var sharedClock: ClockMap? {
-        get { clock.withLock { $0 } }
-        set { clock.withLock { $0 = newValue } }
+    deinit { finish() }
+
+    /// Says how to make the handles in session updates; components cannot, because a handle holds its node.
+    func provideHandles(_ make: @escaping @Sendable (RoomStay) -> StayHandle?) {
+        makeHandle.withLock { $0 = make }
     }
 
+    /// Returns `nil` once the node has been released.
+    func handle(for stay: RoomStay) -> StayHandle? { makeHandle.withLock { $0 }(stay) }
+
     func finish() {
+        sessions.finish()
         roomUpdates.finish()
-        peerChanges.finish()
-        sharedClock = nil
-        notices.broadcast.finish()
+        notices.finish()
     }
 }

@@ -22,7 +22,7 @@ extension Room {
 
     package var conflictSnapshot: ConflictSnapshot {
         get async {
-            ConflictSnapshot(await node.read(in: membership) { $0.conflictList })
+            ConflictSnapshot(await stay.read { $0.context.state?.conflicts ?? ConflictList() })
         }
     }
 
@@ -38,10 +38,10 @@ extension Room {
     /// - Throws: ``HuddleError`` of kind ``HuddleError/Kind/noConflict`` if there is none about this or
     ///   somebody settled it before; of another kind if the room did not answer.
     public func acknowledge(_ conflict: Conflict) async throws(HuddleError) {
-        try await node.act(in: membership) { node throws(HuddleError) in
-            _ = try await node.submit(
+        try await stay.perform { stay throws(HuddleError) in
+            try await stay.commands.submit(
                 .acknowledgeConflict(conflict.subject.inner, key: conflict.key),
-                session: node.key(of: conflict.session)
+                to: conflict.session
             )
         }
     }
@@ -63,24 +63,11 @@ extension Room {
             {
                 ConflictReceipt($0.id.inner, lostCount: $0.lostCount)
             }
-            count += try await node.act(in: membership) { node throws(HuddleError) in
-                try await node.acknowledge(receipts)
+            let committed: Committed = try await stay.perform { stay throws(HuddleError) in
+                try await stay.commands.submit(.acknowledgeConflicts(receipts), to: .zero)
             }
+            if case .counted(let removed, _) = committed.result { count += Int(removed) }
         }
         return count
-    }
-}
-
-extension Node {
-    fileprivate var conflictList: MeshSession.ConflictList {
-        driver.engine.room?.conflicts ?? MeshSession.ConflictList()
-    }
-
-    fileprivate func acknowledge(_ receipts: [ConflictReceipt]) async throws(HuddleError) -> Int {
-        let result: CommandResult = try await submit(
-            .acknowledgeConflicts(receipts),
-            session: key(of: .zero)
-        ).result
-        return if case .counted(let count, _) = result { Int(count) } else { 0 }
     }
 }

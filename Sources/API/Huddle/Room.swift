@@ -12,28 +12,34 @@ public struct Room: Sendable {
     public let node: Node
     /// The name people gave the room; empty if this node has not learned it yet.
     public let name: String
-    let membership: MembershipID
+    let stay: StayHandle
+
+    init(_ stay: StayHandle, name: String) {
+        self.stay = stay
+        self.name = name
+        node = stay.node
+    }
 
     /// The members, those that are away too, sorted by name.
     public var members: [Member] {
-        get async { await node.read(in: membership) { $0.members } ?? [] }
+        get async { await stay.read(\.members.all) ?? [] }
     }
 
     /// The installed view: its epoch, leader, and whether it takes writes.
     public var view: RoomView? {
-        get async { await node.read(in: membership) { $0.roomView } }
+        get async { await stay.read { $0.context.view.map(RoomView.init) } }
     }
 
     /// The sessions, oldest first.
     public var sessions: [Session] {
-        get async { await node.read(in: membership) { $0.sessions } ?? [] }
+        get async { await stay.read(\.sessions.all)?.map(session) ?? [] }
     }
 
     /// What happens in the room from now on, up to ``RoomUpdate/left``.
     ///
     /// A reader more than 1,024 updates behind loses the oldest.
     public func updates() async -> MailboxSequence<RoomUpdate> {
-        await node.read(in: membership) { $0.stay.updates.subscribe() } ?? .finished
+        await stay.read { $0.subscribe() } ?? .finished
     }
 
     /// Opens an invitation for 1 to 1,000 guests that lasts from 1 s to 30 days.
@@ -43,28 +49,24 @@ public struct Room: Sendable {
         uses: Int = 1,
         lifetime: Duration = .seconds(600)
     ) async throws(HuddleError) -> Invite {
-        try await node.act(in: membership) { node throws(HuddleError) in
-            try await node.invite(uses: uses, lifetime: lifetime)
+        try await stay.perform { stay throws(HuddleError) in
+            try await stay.invites.open(uses: uses, lifetime: lifetime)
         }
     }
 
     /// This node's open invitations, oldest first, with their remaining uses and time.
     public var invites: [Invite] {
-        get async { await node.read(in: membership) { $0.invites } ?? [] }
+        get async { await stay.read(\.invites.all) ?? [] }
     }
 
     /// Closes one invitation, also for a guest whose join with it has failed.
     public func close(_ invite: Invite) async {
-        await node.read(in: membership) { node -> Void in
-            let valid: [Invite] = node.invites + node.reservedInvites
-            guard valid.contains(where: { $0.code == invite.code }) else { return }
-            node.closeInvites(slot: invite.slot)
-        }
+        await stay.read { $0.invites.close(invite) }
     }
 
     /// Closes every open invitation.
     public func closeInvites() async {
-        await node.read(in: membership) { $0.closeInvites() }
+        await stay.read { $0.invites.close() }
     }
 
     /// Starts a session and joins it.
@@ -85,7 +87,10 @@ public struct Room: Sendable {
         var blueprint = SessionBlueprint(activity: Activity(identifier: activity, payload: payload))
         blueprint.options.capacity = UInt8(clamping: capacity)
         blueprint.leadMode = canSwitchLead ? .switchable : .fixed
-        return try await node.startSession(blueprint, in: membership)
+        let wanted: SessionBlueprint = blueprint
+        return session(
+            try await stay.run { stay throws(HuddleError) in try await stay.sessions.start(wanted) }
+        )
     }
 
     /// The session of this name that a room has once: joined here, and started if it is not there.
@@ -93,27 +98,30 @@ public struct Room: Sendable {
     /// Its identifier is made of its name, so two nodes that start it at once start the same one.
     /// `name` has 1 to 248 bytes of UTF-8. The session has a place for each of the room's 64 members.
     public func standingSession(_ name: String) async throws(HuddleError) -> Session {
-        try await node.standingSession(name, in: membership)
+        session(
+            try await stay.run { stay throws(HuddleError) in
+                try await stay.sessions.joinStanding(name)
+            }
+        )
     }
 
     /// The standing session every member's node is in from the start; for what belongs to the room itself.
     ///
     /// A node that was dropped from it after a long absence joins it again by itself.
-    public var shared: Session {
-        Session(SessionKey(id: .shared, membership: membership), node: node)
-    }
+    public var shared: Session { session(.shared) }
 
     /// The rule that the room follows when its members lose sight of each other.
     public var policy: PartitionPolicy {
-        get async { await node.read(in: membership) { $0.partitionPolicy } ?? .majority }
+        get async { await stay.read(\.primary.policy) ?? .majority }
     }
 
     /// Changes the policy for all members; one that is away follows it when it returns.
     ///
     /// - Throws: `suspended` unless this node is on the primary side.
     public func setPolicy(_ policy: PartitionPolicy) async throws(HuddleError) {
-        let room: SessionKey = SessionKey(id: .zero, membership: membership)
-        _ = try await node.submit(.setPolicy(policy.inner, isChange: true), session: room)
+        try await stay.perform { stay throws(HuddleError) in
+            try await stay.commands.submit(.setPolicy(policy.inner, isChange: true), to: .zero)
+        }
     }
 
     /// Makes the members in reach the room, by a person's word, where those with the weight are gone.
@@ -123,9 +131,7 @@ public struct Room: Sendable {
     /// once; the view that follows is told as ``RoomUpdate/view(_:)``. No effect in a primary view.
     /// It is refused while the node exchanges a large state with the others.
     public func adoptPrimary() async throws(HuddleError) {
-        try await node.act(in: membership) { node throws(HuddleError) in
-            try node.adoptPrimary()
-        }
+        try await stay.perform { stay throws(HuddleError) in try stay.primary.adopt() }
     }
 
     /// Removes a member and its programs for good, whether or not it is online.
@@ -136,9 +142,7 @@ public struct Room: Sendable {
     /// - Throws: ``HuddleError`` of kind ``HuddleError/Kind/refused`` for this node or an unknown key,
     ///   and in a `majority` room if this node is not with the majority.
     public func remove(_ member: NodeID) async throws(HuddleError) {
-        try await node.act(in: membership) { node throws(HuddleError) in
-            try await node.remove(member)
-        }
+        try await stay.perform { stay throws(HuddleError) in try await stay.members.remove(member) }
     }
 
     /// Leaves the room for good, and forgets its secret.
@@ -148,8 +152,10 @@ public struct Room: Sendable {
     /// brings it back. The call ignores cancellation. Repeating it is harmless, but throws `noRoom`
     /// once the node is entering or in another room.
     public func leave() async throws(HuddleError) {
-        try await node.leaveRoom(of: membership)
+        try await stay.leave()
     }
+
+    func session(_ id: SessionID) -> Session { Session(SessionHandle(id, in: stay)) }
 }
 
 /// The view a node is in: one membership with one leader.

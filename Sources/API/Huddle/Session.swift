@@ -16,15 +16,14 @@ public final class Session: Identifiable, Sendable {
     public let node: Node
     /// The session's shared values.
     public let values: Values
-    let key: SessionKey
+    let handle: SessionHandle
 
-    init(_ key: SessionKey, node: Node) {
-        (id, self.key, self.node) = (key.id, key, node)
-        values = Values(session: key, node: node)
+    init(_ handle: SessionHandle) {
+        self.handle = handle
+        id = handle.id
+        node = handle.node
+        values = Values(session: handle)
     }
-
-    /// A handle for a session of the room that the node is in now.
-    package convenience init(id: SessionID, node: Node) { self.init(node.key(of: id), node: node) }
 
     // MARK: Membership
 
@@ -33,12 +32,12 @@ public final class Session: Identifiable, Sendable {
     /// Harmless if joined already. Throws `refused` if the session is locked, full or bans this node, `noSession` if it ended.
     @discardableResult
     public func join() async throws(HuddleError) -> Participant {
-        try await node.joinSession(key)
+        try await handle.stay.run { stay throws(HuddleError) in try await stay.sessions.join(id) }
     }
 
     /// Stops being a participant, if it is one, and ignores cancellation.
     public func leave() async throws(HuddleError) {
-        try await node.leaveSession(key)
+        try await handle.stay.run { stay throws(HuddleError) in try await stay.sessions.leave(id) }
     }
 
     /// Makes the session be offered to this process once more, after it was left: a new participation, under
@@ -46,12 +45,12 @@ public final class Session: Identifiable, Sendable {
     ///
     /// A participation that goes on ends first. Throws `noSession` if the session is over.
     public func rejoin() async throws(HuddleError) {
-        try await node.offerAgain(key)
+        try await handle.stay.run { stay throws(HuddleError) in try await stay.offerAgain(id) }
     }
 
     /// Ends the session for all, and ignores cancellation.
     public func end() async throws(HuddleError) {
-        try await node.endSession(key)
+        try await handle.stay.run { stay throws(HuddleError) in try await stay.sessions.end(id) }
     }
 
     /// Leaves or ends the session now if the room can take that, and otherwise as soon as it can.
@@ -64,59 +63,52 @@ public final class Session: Identifiable, Sendable {
         } catch {
             guard [.notPrimary, .suspended, .timedOut].contains(error.kind) else { throw error }
         }
-        await node.withHub(of: key) { hub, node in
-            guard hub.participation.local != nil else { return }
-            hub.participation.owedCommand = forAll ? .endSession(isExpiry: false) : .leave
-            node.submitOwedCommand(of: hub)
-        }
+        let command: RoomCommand = forAll ? .endSession(isExpiry: false) : .leave
+        await handle.stay.run { $0.sessions.owe(command, to: id) }
         return false
     }
 
     /// This node's own participant, once joined.
     public var localParticipant: Participant? {
-        get async { await node.localParticipant(of: key) }
+        get async { await handle.read(\.context.localParticipant) }
     }
 
     /// Everybody joined, in the order of their joins; empty once the session has ended.
     public var participants: [Participant] {
-        get async { await node.participants(of: key) }
+        get async { await handle.read(\.context.participants) }
     }
 
     /// Changes of participants and lead from now on, in the order of the room's log.
     ///
     /// A reader more than 4,096 changes behind loses the oldest; ``participants`` has the whole.
     public func participantChanges() async -> MailboxSequence<ParticipantChange> {
-        await node.withHub(of: key) { hub, _ in hub.observers.participants.subscribe() }
+        await handle.read { $0.participants.subscribeToChanges() }
     }
 
     /// Returns the present ``participants`` and then each newer list, until the session ends.
     ///
     /// A slow reader skips lists.
     public func participantLists() async -> MailboxSequence<[Participant]> {
-        await node.withHub(of: key) { hub, node in
-            hub.observers.participantLists.subscribe(
-                startingWith: hub.end == nil ? [node.participants(of: hub.key)] : []
-            )
-        }
+        await handle.read { $0.participants.subscribeToLists() }
     }
 
     // MARK: Lead
 
     /// The participant that leads, a role given by people and inherited after a crash.
     public var lead: Participant? {
-        get async { await node.lead(of: key) }
+        get async { await handle.read(\.context.lead) }
     }
 
     /// Gives the lead to another participant.
     ///
     /// Throws `refused` unless this node's participant has it and the other is present.
     public func giveLead(to participant: ParticipantID) async throws(HuddleError) {
-        _ = try await node.submit(.giveLead(to: participant), session: key)
+        try await handle.submit(.giveLead(to: participant))
     }
 
     /// Takes the lead, in a session whose lead can be switched.
     public func takeLead() async throws(HuddleError) {
-        _ = try await node.submit(.takeLead, session: key)
+        try await handle.submit(.takeLead)
     }
 
     // MARK: Messages
@@ -168,7 +160,9 @@ public final class Session: Identifiable, Sendable {
         _ priority: MessagePriority
     ) -> Bool {
         guard channel.utf8.count <= Channel.nameLimit else { return false }
-        if node.loop.isInTurn, let allowance = node.sends.bypass(bytes: payload.count, in: key) {
+        if node.loop.isInTurn,
+            let (allowance, failures) = node.sends.bypass(bytes: payload.count, in: handle.key)
+        {
             var message: OutboundMessage = message(
                 PayloadList(single: payload),
                 channel,
@@ -177,10 +171,10 @@ public final class Session: Identifiable, Sendable {
                 deadline,
                 priority
             )
-            Node.postFromJob(node, &message, key, allowance)
+            node.directSender.post(&message, Unattended(allowance: allowance, observer: failures))
             return true
         }
-        return node.sends.postInAdvance((payload.count, 1), on: .reliable, in: key) {
+        return node.sends.postInAdvance((payload.count, 1), on: .reliable, in: handle.key) {
             message(
                 PayloadList(single: payload),
                 channel,
@@ -247,9 +241,8 @@ public final class Session: Identifiable, Sendable {
                 deadline,
                 priority
             )
-            try await node.send(
+            try await handle.send(
                 message,
-                in: key.membership,
                 until: confirm == .accepted ? .accepted : .finished
             )
         }
@@ -278,7 +271,7 @@ public final class Session: Identifiable, Sendable {
         guard key <= OutboundMessage.keyLimit else { throw .keyTooLarge }
         message.key = key
         message.latest = latest
-        try await node.send(message, in: self.key.membership, until: .accepted)
+        try await handle.send(message, until: .accepted)
     }
 
     /// Returns a new reader of a channel, starting at the first message that no reader has taken.
@@ -290,22 +283,18 @@ public final class Session: Identifiable, Sendable {
         on channel: String = "",
         mode: DeliveryMode = .reliable
     ) async -> MailboxSequence<Message> {
-        await node.withHub(of: key) { hub, _ in
-            hub.queue(Channel(channel, lane: mode.lane)).subscribe()
-        }
+        await handle.read { $0.inbox.queue(Channel(channel, lane: mode.lane)).subscribe() }
     }
 
     /// The failures of sends that had already returned, because they were `.accepted`, posted or cancelled.
     ///
     /// One error may stand for several consecutive messages. The newest 256 are kept for a late reader.
     public var deliveryFailures: MailboxSequence<MessengerError> {
-        get async { await node.withHub(of: key) { hub, _ in hub.failures.broadcast.subscribe() } }
+        get async { await handle.read { $0.inbox.subscribeToFailures() } }
     }
 
     /// Names a participant each time that sends start waiting for it to read.
     public var backPressure: MailboxSequence<BackPressure> {
-        get async {
-            await node.withHub(of: key) { hub, _ in hub.observers.backPressure.subscribe() }
-        }
+        get async { await handle.read { $0.inbox.subscribeToBackPressure() } }
     }
 }

@@ -155,19 +155,17 @@ extension Session {
 
     /// What the participants do together; `nil` once the session has ended.
     public var activity: SessionActivity? {
-        get async { await node.state(of: key).map { SessionActivity($0.activity) } }
+        get async { await handle.read(\.context.state).map { SessionActivity($0.activity) } }
     }
 
     /// Capacity, lock and life; `nil` once the session has ended.
     public var options: Options? {
-        get async { await node.state(of: key).map { Options($0.options, $0.lifetime) } }
+        get async { await handle.read(\.context.state).map { Options($0.options, $0.lifetime) } }
     }
 
     /// Whether this process started the session; `false` once it has ended.
     public var isLocallyInitiated: Bool {
-        get async {
-            await node.withHub(of: key) { hub, _ in hub.info?.isLocallyInitiated == true }
-        }
+        get async { await handle.read { $0.participants.info?.isLocallyInitiated == true } }
     }
 
     /// Replaces the activity for all; the session stays.
@@ -175,7 +173,7 @@ extension Session {
     /// Of several at once the one that the room's log has last stays. Throws `notJoined`, `tooLarge`, or
     /// `refused` if the session's rules say no.
     public func replaceActivity(_ activity: SessionActivity) async throws(HuddleError) {
-        _ = try await node.submit(.setActivity(activity.inner), session: key)
+        try await handle.submit(.setActivity(activity.inner))
     }
 
     // MARK: Rules
@@ -184,21 +182,21 @@ extension Session {
     ///
     /// Throws `refused` unless ``Options/mayLock`` lets this node.
     public func setCapacity(_ capacity: Int) async throws(HuddleError) {
-        try await node.set({ $0.capacity = UInt8(clamping: capacity) }, of: key)
+        try await changeOptions { $0.capacity = UInt8(clamping: capacity) }
     }
 
     /// Lets nobody else join.
     ///
     /// Throws `refused` unless ``Options/mayLock`` lets this node.
     public func lock() async throws(HuddleError) {
-        try await node.set({ $0.isLocked = true }, of: key)
+        try await changeOptions { $0.isLocked = true }
     }
 
     /// Lets others join again.
     ///
     /// Throws `refused` unless ``Options/mayLock`` lets this node.
     public func unlock() async throws(HuddleError) {
-        try await node.set({ $0.isLocked = false }, of: key)
+        try await changeOptions { $0.isLocked = false }
     }
 
     /// Takes a participant out, which may join again; `note` of at most 256 bytes tells it why.
@@ -208,7 +206,7 @@ extension Session {
         _ participant: ParticipantID,
         note: String = ""
     ) async throws(HuddleError) {
-        _ = try await node.submit(.remove(participant, isBan: false, note: note), session: key)
+        try await handle.submit(.remove(participant, isBan: false, note: note))
     }
 
     /// Takes a participant out and keeps its node from joining again, for the life of the session.
@@ -218,7 +216,7 @@ extension Session {
         _ participant: ParticipantID,
         note: String = ""
     ) async throws(HuddleError) {
-        _ = try await node.submit(.remove(participant, isBan: true, note: note), session: key)
+        try await handle.submit(.remove(participant, isBan: true, note: note))
     }
 
     /// What happens to this node's part in the session, from how it stands now to its end.
@@ -226,24 +224,26 @@ extension Session {
     /// Begins with `joined` if this node is a participant, and ends after `invalidated`, which comes at
     /// once if the session has ended. To join again is another participation with events of its own.
     public var events: MailboxSequence<SessionEvent> {
-        get async {
-            await node.withHub(of: key) { hub, _ in
-                guard hub.info != nil else {
-                    return Broadcast(capacity: 1).subscribe(startingWith: [
-                        .invalidated(hub.end ?? .joinRefused(.unknownSession))
-                    ])
-                }
-                return hub.participation.events.subscribe(
-                    startingWith: hub.participation.local.map { [.joined($0)] } ?? []
-                )
-            }
-        }
+        get async { await handle.read { $0.participants.subscribeToEvents() } }
     }
 
     /// The identifier that this node's participant has or, before the join, will have; `nil` without a
     /// room.
     package var localParticipantID: ParticipantID? {
-        get async { await node.localParticipantID(of: key) }
+        get async { await handle.read(\.participants.localID) }
+    }
+
+    private func changeOptions(
+        _ change: @Sendable (inout SessionOptions) -> Void
+    ) async throws(HuddleError) {
+        try await handle.perform { hub throws(HuddleError) in
+            try hub.context.room.require()
+            guard var options = hub.context.state?.options else {
+                throw HuddleError(.noSession, "no such session")
+            }
+            change(&options)
+            try await hub.context.submit(.setOptions(options))
+        }
     }
 }
 
@@ -253,6 +253,6 @@ extension Room {
     /// Unlike other sequences, it goes on with the sessions of later rooms, and ends with the node. A
     /// reader more than 1,024 sessions behind loses the oldest.
     public func sessionUpdates() async -> MailboxSequence<SessionUpdate> {
-        await node.read(in: membership) { $0.sessionUpdates() } ?? .finished
+        await stay.read { $0.sessionUpdates() } ?? .finished
     }
 }

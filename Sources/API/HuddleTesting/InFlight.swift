@@ -22,7 +22,7 @@ extension SimulationCore {
     func flights(of participants: [SimulatedParticipant], digests: Bool) -> [InFlight] {
         let present = participants.filter { !$0.isGone }
         let all = present.map { participant in
-            participant.node.assumeIsolated { $0.progress(digests: digests) }
+            participant.node.assumeIsolated { $0.read { $0.progress(digests: digests) } }
         }
         var flights: [InFlight] = []
         for (index, progress) in all.enumerated() {

@@ -130,11 +130,9 @@ public final class GroupActivityInvitation: Sendable {
     public func announce() async {
         do throws(MessengerError) {
             let subject = Notice.Subject.invitation(number, activity: activityIdentifier)
-            try await room.node.notices.post(
+            try await room.post(
                 subject,
-                title.cut(toBytes: Notice.textLimit),
-                in: room,
-                on: room.node
+                title.cut(toBytes: Notice.textLimit)
             )
         } catch {
             Self.say("cannot invite the room's members: \(error)")

@@ -45,7 +45,8 @@ final class ReplacementDesk: Sendable {
         guard GroupActivityPolicy.willReplace != nil, let known = joined[session] else { return }
         if let known { return await known.value }
         let word = Task { @MainActor in
-            guard let next = await node.slotActivity(), !next.isLocallyInitiated else { return }
+            guard let next = await node.read(\.stay.summary.slotActivity), !next.isLocallyInitiated
+            else { return }
             await Self.ask(
                 GroupActivityReplacement(
                     session: session,

@@ -65,7 +65,7 @@ final class SessionCore: Sendable {
     /// Tells `listener` what the room says of the session, until it is over.
     func follow(for listener: any SessionListener) {
         Task { @MainActor in
-            let (present, changes) = await session.node.presence(of: session)
+            let (present, changes) = await session.presence()
             listener.hear(.present(present))
             let participants = Task { @MainActor in
                 for await change in changes { listener.hear(.change(change)) }

@@ -20,7 +20,7 @@ enum SessionReading {
             for await node in conversation.nodes() {
                 reading?.cancel()
                 reading = Task { [weak directory] in
-                    for await update in await node.sessionUpdates() {
+                    for await update in await node.read({ $0.stay.sessionUpdates() }) {
                         await directory?.offer(update, of: node)
                     }
                 }
@@ -70,12 +70,12 @@ final class SessionDirectory<ActivityType: GroupActivity>: SessionOffering {
     func offer(_ update: SessionUpdate, of node: Node) async {
         let id = update.session.id.uuid
         if update.isAgain { await renew(id) }
-        guard update.slot == Node.activitySlot,
+        guard update.slot == SessionUpdate.activitySlot,
             ActivityType._identifiable(by: update.activity.identifier),
             state.withLock({ $0.running[id] == nil && !$0.left.contains(id) })
         else { return }
         await desk.makeWay(for: update, of: node)
-        guard let local = await node.localParticipantToBe(of: update.session),
+        guard let local = await update.session.localParticipantToBe,
             let activity = try? ActivityPayload.decode(ActivityType.self, update.activity.payload)
         else { return }
         let box = UncheckedBox(activity)

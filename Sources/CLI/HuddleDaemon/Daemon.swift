@@ -1,5 +1,6 @@
 package import Huddle
 import HuddleMeasurement
+import HuddleStorage
 package import MeshNet
 import MeshWire
 
@@ -53,7 +54,7 @@ package actor Daemon: LoopActor {
     /// `onTick` runs on the node's thread once a second, so that its caller needs no timer of its own.
     package func start(onTick: @escaping @Sendable () -> Void = {}) async {
         for message in services.names.damage + [services.files.damage].compactMap(\.self) {
-            await node.noteDamage(message)
+            await node.read { $0.rooms.storage.note(message) }
         }
         let updates: MailboxSequence<RoomUpdate> = await node.updates()
         let tasks: BackgroundTasks = services.tasks
@@ -95,7 +96,7 @@ package actor Daemon: LoopActor {
             // After a restart, a node looks for the others before it forms a view.
             while let room = await node.room,
                 await room.view?.isUsable != true,
-                await node.storeFailure == nil,
+                await node.read(\.rooms.storage.failure) == nil,
                 (try? await node.pause(for: .milliseconds(20))) != nil
             {}
             await gate.open()
@@ -168,13 +169,16 @@ package actor Daemon: LoopActor {
 
     /// Restores the room's deleted files, and logs what is wrong with them.
     private func repairStorage() async {
-        await node.repairStorage()
-        var problems: [String] = await node.storageNotes
-        if await node.storeFailure != nil {
+        await node.read {
+            $0.rooms.storage.repair()
+            $0.invites.repair()
+        }
+        var problems: [String] = await node.read(\.rooms.notes)
+        if await node.read(\.rooms.storage.failure) != nil {
             problems.append("the room cannot be stored; see 'huddle status'")
         }
-        if await node.isStale { problems.append(Node.staleWarning) }
-        problems += StateUsage(await node.usage).warnings
+        if await node.read(\.stay.primary.isStale) { problems.append(StoredRooms.staleWarning) }
+        problems += StateUsage(await node.read(\.stay.summary.usage)).warnings
         for line in problems where !loggedProblems.contains(line) { configuration.log(line) }
         loggedProblems = problems
     }

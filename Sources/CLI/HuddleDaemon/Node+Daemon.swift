@@ -7,7 +7,9 @@ import MeshWire
 // What several services ask of their node.
 extension Node {
     /// Whether this node came into its room by a temporary invitation.
-    package var isTemporaryMember: Bool { members.contains { $0.isLocal && $0.isTemporary } }
+    package var isTemporaryMember: Bool {
+        read(\.stay.members.all).contains { $0.isLocal && $0.isTemporary }
+    }
 
     /// Waits on the node's clock, which is virtual in a simulation; throws if the task is cancelled.
     nonisolated func pause(for duration: Duration) async throws(CancellationError) {
@@ -16,14 +18,14 @@ extension Node {
     }
 
     func requireRoom() throws(HuddleError) -> Room {
-        if room == nil, let transfer = transferProgress {
+        if room == nil, let transfer = read(\.stay.primary.transfer) {
             throw HuddleError(
                 .noRoom,
                 "this node has not joined yet; it is \(transfer.text)",
                 hint: "wait for that"
             )
         }
-        guard let room else { throw rejection?.error ?? .noRoom }
+        guard let room else { throw read(\.membership.rejection)?.error ?? .noRoom }
         return room
     }
 
@@ -44,7 +46,7 @@ extension Node {
         }
         return ControlFailure(
             "noRoom",
-            roomExit?.explanation ?? "this node has left the room",
+            read(\.membership.exit)?.explanation ?? "this node has left the room",
             hint: "run this command again once the node is in a room"
         )
     }

@@ -13,7 +13,9 @@ struct CountedNode {
         let room: Room = try await node.join(Invitation(link))
         let pair: Session = try await room.joinSession("pair")
         let all: Session = try await room.joinSession("all")
-        while await node.status.links.count < peers { try await Task.sleep(for: .seconds(1)) }
+        while await node.read(\.network.status).links.count < peers {
+            try await Task.sleep(for: .seconds(1))
+        }
         let replies: MailboxSequence<Message> = await pair.messages()
         let small: [UInt8] = [UInt8](repeating: 7, count: 64)
         let batch: [[UInt8]] = Array(repeating: small, count: 500)

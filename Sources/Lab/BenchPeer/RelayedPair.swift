@@ -32,7 +32,7 @@ struct RelayedPair {
         defer { withExtendedLifetime(room) {} }
         let start: ContinuousClock.Instant = .now
         let count: Int = 60 * seconds
-        let before: UInt64 = await sender.node.status.endpoint.sentBytes
+        let before: UInt64 = await sender.node.read(\.network.status).endpoint.sentBytes
         let sending: Task<[ContinuousClock.Instant], any Error> = Task {
             var times: [ContinuousClock.Instant] = []
             for index in 0..<count {
@@ -47,7 +47,7 @@ struct RelayedPair {
         let delays: [Double] = zip(try await sending.value, arrivals).map {
             $0.duration(to: $1).milliseconds
         }
-        let sent: UInt64 = await sender.node.status.endpoint.sentBytes - before
+        let sent: UInt64 = await sender.node.read(\.network.status).endpoint.sentBytes - before
         report(#"{"delays":\#(delays),"sent":\#(sent)}"#)
     }
 

@@ -164,10 +164,10 @@ final class Machine {
     func sleep(for duration: Duration) async {
         guard let node else { return }
         ledger.note("\(name) prepares for sleep")
-        await node.prepareForSleep()
+        await node.perform { await $0.stay.primary.prepareForSleep() }
         pause(for: duration)
         // The node runs this when the pause is over.
-        Task { await node.didWake() }
+        Task { await node.read { $0.stay.primary.didWake() } }
     }
 
     /// Records that a fault concerns it for some time.
@@ -220,7 +220,7 @@ final class Machine {
 
     /// The other members that its node lists, and whether each is present.
     func members() async -> [NodeID: Bool] {
-        let others: [Member] = await node?.members.filter { $0.node != key } ?? []
+        let others: [Member] = await node?.read(\.stay.members.all).filter { $0.node != key } ?? []
         return Dictionary(others.map { ($0.node, $0.isPresent) }) { $0 || $1 }
     }
 
@@ -228,7 +228,7 @@ final class Machine {
     func presentMembers(outside name: String) async -> Set<NodeID> {
         var inside: [NodeID] = []
         for session in await node?.room?.sessions ?? []
-        where await node?.activity(of: session.id) == "huddle.\(name)" {
+        where await node?.read({ $0.stay.summary.activity(of: session.id) }) == "huddle.\(name)" {
             inside = await session.participants.map(\.node)
         }
         return Set(await members().filter(\.value).keys).subtracting(inside)
@@ -262,7 +262,7 @@ final class Machine {
             guard stay == nil else { return }
             stay = Stay(on: self, at: ledger.now)
             disturb(for: .zero)
-        } else if wasRemoved, await node.entry == nil {
+        } else if wasRemoved, await node.read(\.membership.entry) == nil {
             // Its inviter did not know of the removal, or a removal that failed made it leave.
             endStay()
             standing = .outside

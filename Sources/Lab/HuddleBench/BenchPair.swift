@@ -20,7 +20,7 @@ struct BenchPair {
         while await other.sessions.first(where: { $0.id == mine.id }) == nil {
             try await Task.sleep(for: .milliseconds(5))
         }
-        let theirs = Session(id: mine.id, node: bob)
+        let theirs = await bob.session(mine.id)
         try await theirs.join()
         while await mine.participants.count < 2 { try await Task.sleep(for: .milliseconds(5)) }
         try await mine.send([0], on: "first")

@@ -21,7 +21,7 @@ extension Node {
     /// The totals of the connection to each peer.
     package var fastTotals: [NodeID: FastTotals] {
         var totals: [NodeID: FastTotals] = [:]
-        for link in status.links {
+        for link in read(\.network.status).links {
             guard let transport = link.transport else { continue }
             totals[link.process.nodeID] = FastTotals(
                 offered: transport.fastSent + transport.fastDropped,

@@ -125,7 +125,7 @@ final class ProbeRun {
         guard let current = await session.participants.last(where: { $0.node == node }) else {
             // A peer that has stopped may return. If this node has left the room, the caller says so.
             if await session.localParticipant?.participantID == ownID { return }
-            let members: [Member] = await service.node.members
+            let members: [Member] = await service.node.read(\.stay.members.all)
             if members.isEmpty || members.contains(where: { $0.node == node }) { return }
             throw interruption("is no longer in this node's room")
         }

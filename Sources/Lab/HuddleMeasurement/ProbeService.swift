@@ -47,7 +47,7 @@ package actor ProbeService {
     /// This node's totals for the link to `peer`.
     func counters(of peer: NodeID) -> Probe.Counters {
         let link: TransportStatistics? = node.assumeIsolated {
-            $0.status.links.first { $0.process.nodeID == peer }?.transport
+            $0.read(\.network.status).links.first { $0.process.nodeID == peer }?.transport
         }
         return Probe.Counters(
             nanoseconds: SystemClock.now().nanoseconds,

@@ -27,6 +27,8 @@ package final class RoomStorage {
     package var failure: String? { health.failure }
     /// Whether the node keeps a room's state in a database, rather than in memory only.
     package var storesState: Bool { database != nil }
+    /// The folder of the rooms' files.
+    package var path: String { store?.path ?? "" }
     /// Whether the disk does not finish an operation.
     package var isHung: Bool { health.hang != nil }
     /// The damage that was found, apart from ``damagedPath``.

@@ -80,7 +80,7 @@ struct Ledgers {
     mutating func add(_ participant: SimulatedParticipant) async throws {
         let id = session
         let ledger = try await participant.run {
-            let session = Session(id: id, node: participant.node)
+            let session = await participant.node.session(id)
             try await session.join()
             let ledger = Ledger(session)
             await ledger.follow()

@@ -99,7 +99,7 @@ struct LogTests {
         let (lead, follower) = (room.ledgers[0].session, ledger.session)
         try await room.participants[0].run {
             let options = SessionOptions(control: .leadOnly)
-            _ = try await lead.node.submit(.setOptions(options), session: lead.key)
+            try await lead.handle.submit(.setOptions(options))
         }
         try await room.simulation.settle(within: .seconds(5))
         try await room.participants[1].run {

@@ -180,11 +180,11 @@ extension Tallies {
             payloads: [payload]
         )
         try await participants[index].run {
-            try await node.send(message, in: node.membership, until: .accepted)
+            try await node.session(message.session).handle.send(message, until: .accepted)
         }
     }
 }
 
 extension Node {
-    fileprivate var applied: Position { driver.engine.status.applied ?? .zero }
+    fileprivate var applied: Position { read(\.network.status).applied ?? .zero }
 }

@@ -40,7 +40,7 @@ struct Tallies {
         _ id: SessionID
     ) async throws -> Tally {
         try await participant.run {
-            let session = Session(id: id, node: participant.node)
+            let session = await participant.node.session(id)
             return Tally(session, try await session.join().participantID)
         }
     }
@@ -194,8 +194,8 @@ struct StateTests {
 }
 
 extension Node {
-    fileprivate var messagingCounts: MessagingStatistics { driver.engine.messaging.statistics }
+    fileprivate var messagingCounts: MessagingStatistics { read(\.network.status).messages }
 
     /// The pairs of this node that are up.
-    fileprivate var pairs: Int { driver.engine.status.links.count }
+    fileprivate var pairs: Int { read(\.network.status).links.count }
 }

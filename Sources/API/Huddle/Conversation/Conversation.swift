@@ -186,10 +186,10 @@ public final class Conversation: Sendable {
     func follow(_ membership: ProgramMembership) async {
         let node: Node = membership.node
         let updates: MailboxSequence<RoomUpdate> = await node.updates()
-        if await node.isMember { _ = await updates.first { $0 == .left } }
+        if await node.read(\.stay.context.isMember) { _ = await updates.first { $0 == .left } }
         guard await membership.departure() != nil else { return }
         // The local node may still be in the room, waiting for its other programs.
-        await node.sleep(for: Node.dismissalTimeout)
+        await node.sleep(for: MemberList.dismissalTimeout)
         guard await node.room == nil else { return }
         let isCurrent: Bool = state.withLock { state in
             guard state.node === node else { return false }

@@ -1,3 +1,4 @@
+import MeshEngine
 import MeshWire
 
 /// A program's stay in the room of the node that let it in, which ends when that node gives up the room.
@@ -39,7 +40,9 @@ package actor ProgramMembership {
     /// Why the program has gone with its node; `nil` if it is still in the room, left, or was removed.
     package func departure() async -> Departure? {
         if let observed { return observed }
-        guard let owner, await node.dismissedBy == owner else { return nil }
+        guard let owner, await node.read(\.stay.context.port.exitCause.dismissedBy) == owner else {
+            return nil
+        }
         // A node also dismisses a program that it removes, and then stays in the room itself.
         let status: LocalNodeStatus? = try? await LocalNodeStatus.query(socket: socket)
         return status?.roomID == roomID && status?.leftRoom != roomID ? nil : .nodeLeft
@@ -47,12 +50,14 @@ package actor ProgramMembership {
 
     private func follow() async {
         var lastQuery: Instant = node.instant
-        while await node.isMember {
+        while await node.read(\.stay.context.isMember) {
             let isConnected: Bool =
-                if let owner { await node.isConnected(to: owner) } else { false }
+                if let owner {
+                    await node.read { $0.stay.context.port.isConnected(to: owner) }
+                } else { false }
             if !isConnected || node.instant - lastQuery >= Self.connectedInterval {
                 lastQuery = node.instant
-                if let departure = await queryNode(), await node.isMember {
+                if let departure = await queryNode(), await node.read(\.stay.context.isMember) {
                     observed = departure
                     // This fails only if the program has left or stopped meanwhile.
                     _ = try? await node.leaveRoom()

@@ -166,12 +166,12 @@ struct NodeDriver: ~Copyable {
     }
 
     /// Passes the queued sends to the engine.
-    mutating func takeSends(from sends: SendQueue, sessions: SessionRegistry) {
+    mutating func takeSends(from sends: SendQueue) {
         sends.take(into: &takenSends)
         while !takenSends.isEmpty {
             let sink: FailureSink? =
                 takenSends[0].message.channel.lane == .fast
-                ? nil : takenSends[0].failures ?? sessions[takenSends[0].session].failureSink
+                ? nil : takenSends[0].failures
             isDirty = true
             if takenSends[0].advance > 0 {
                 let unattended = Unattended(allowance: takenSends[0].advance, observer: sink)

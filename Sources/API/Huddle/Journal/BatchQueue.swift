@@ -2,25 +2,24 @@
 ///
 /// A thread switch for each job would cost about as much as the job. Confined to the node.
 final class BatchQueue<Job: Sendable, Outcome: Sendable> {
+    private let port: any EnginePort
     private let work: @Sendable (Job) -> Outcome
-    private let finish: (Job, Outcome, isolated Node) -> Void
     private var pending: [Job] = []
 
-    /// `work` may block; `finish` then runs on the node, in the order of each batch.
-    init(
-        work: @escaping @Sendable (Job) -> Outcome,
-        finish: @escaping (Job, Outcome, isolated Node) -> Void
-    ) {
-        (self.work, self.finish) = (work, finish)
+    /// `work` may block.
+    init(port: any EnginePort, work: @escaping @Sendable (Job) -> Outcome) {
+        self.port = port
+        self.work = work
     }
 
-    func add(_ job: Job, on node: isolated Node) {
+    /// Queues a job; the `finish` of a batch's first job then runs on the node for each one, in order.
+    func add(_ job: Job, finish: @escaping (Job, Outcome) -> Void) {
         pending.append(job)
         guard pending.count == 1 else { return }
-        Task {
-            let jobs: [Job] = exchange(&pending, with: [])
-            for (job, outcome) in zip(jobs, await Self.run(jobs, work)) {
-                finish(job, outcome, node)
+        port.spawn { _ in
+            let jobs: [Job] = exchange(&self.pending, with: [])
+            for (job, outcome) in zip(jobs, await Self.run(jobs, self.work)) {
+                finish(job, outcome)
             }
         }
     }

@@ -3,7 +3,6 @@ import MeshEngine
 import MeshMessaging
 import MeshStore
 import MeshWire
-import Synchronization
 
 /// Does the engine's disk work for attachments, away from the node's thread.
 final class ContentStore {
@@ -24,81 +23,171 @@ final class ContentStore {
         }
     }
 
-    var reporters: [RequestID: TransferReporter] = [:]
-    /// The most recent failure to store a chunk.
-    private(set) var failure: JournalError?
+    /// Where copies and caches are.
+    let folder: String
     private(set) var files: [ContentID: LazyContentFile] = [:]
-    /// Content in the application's own storage, which takes the place of ``files``.
-    var external: [ContentID: any ChunkStorage] = [:]
     /// The external content whose storage failed, and why.
-    var errors: [ContentID: ContentSourceError] = [:]
+    private(set) var errors: [ContentID: ContentSourceError] = [:]
 
+    private let port: any EnginePort
+    private var reporters: [RequestID: TransferReporter] = [:]
+    /// The most recent failure to store a chunk.
+    private var failure: JournalError?
+    /// Content in the application's own storage, which takes the place of ``files``.
+    private var external: [ContentID: any ChunkStorage] = [:]
     /// The number of open streams that use each cache in ``external``.
     private var streamCounts: [ContentID: Int] = [:]
-    private let arrivals: BatchQueue<Arrival, Receipt> = BatchQueue(
-        work: { ContentStore.verify($0.part, into: $0.file) },
-        finish: { arrival, receipt, node in node.contents.finish(arrival, receipt, on: node) }
-    )
-    private let reads: BatchQueue<Read, [UInt8]?> = BatchQueue(
-        work: { $0.perform() },
-        finish: { read, bytes, node in node.contents.finish(read, bytes, on: node) }
-    )
+    private let arrivals: BatchQueue<Arrival, Receipt>
+    private let reads: BatchQueue<Read, [UInt8]?>
+
+    init(port: any EnginePort, folder: String) {
+        self.port = port
+        self.folder = folder
+        arrivals = BatchQueue(port: port) { ContentStore.verify($0.part, into: $0.file) }
+        reads = BatchQueue(port: port) { $0.perform() }
+    }
 
     private func storage(of content: ContentID) -> (any ChunkStorage)? {
         external[content] ?? files[content]
     }
 
-    func pin(_ stored: StoredContent, on node: isolated Node) {
-        if node.driver.engine.attachments.holding(stored.id) != .all {
-            files[stored.id] = LazyContentFile(stored.file, in: node.configuration.places.contents)
+    // MARK: Serving
+
+    /// Serves a copy until ``unpin(_:)``, and afterward for as long as a journal lists it.
+    func pin(_ stored: StoredContent) {
+        if port.holding(stored.id) != .all {
+            files[stored.id] = LazyContentFile(stored.file, in: folder)
         }
-        node.handle(.attachment(.pin(stored.id, stored.tree)))
+        port.handle(.attachment(.pin(stored.id, stored.tree)))
     }
 
-    /// Counts a stream that reads from a content's cache; a new cache starts at zero.
-    func retainCache(of content: ContentID, isNew: Bool) {
-        streamCounts[content] = (isNew ? 0 : streamCounts[content] ?? 0) + 1
+    /// The same for a source that stays where it is.
+    func pin(_ content: ContentID, _ tree: ContentTree, servingFrom source: FileSource) {
+        external[content] = source
+        errors[content] = nil
+        port.handle(.attachment(.pin(content, tree)))
     }
 
-    /// Ends one ``retainCache(of:isNew:)``; the last one stops the fetch and frees the cache.
-    func releaseCache(of content: ContentID, on node: isolated Node) {
+    func unpin(_ content: ContentID) { port.handle(.attachment(.unpin(content))) }
+
+    /// Returns whether this node serves a content from a file that it has verified.
+    func isServing(_ content: ContentID) -> Bool {
+        port.holding(content) == .all && external[content] is FileSource
+    }
+
+    /// Serves a finished download from its final place, unless something else has replaced it.
+    func serve(_ content: ContentID, from source: FileSource, insteadOf file: PartialFile) {
+        if external[content] as? PartialFile === file { external[content] = source }
+    }
+
+    /// Stops fetching and serving a content.
+    func release(_ content: ContentID) { port.handle(.attachment(.storageFailed(content))) }
+
+    // MARK: Fetching
+
+    func fetch(_ content: ContentID, into storage: any ChunkStorage, _ mode: FetchMode) {
+        // Whatever is held already is in other storage.
+        release(content)
+        port.handle(.attachment(.fetch(content, mode)))
+        external[content] = storage
+        errors[content] = nil
+    }
+
+    /// Returns whether a file has every chunk of a content.
+    func isIntact(_ file: PartialFile, as content: ContentID) async -> Bool {
+        guard let tree = port.tree(of: content) else { return false }
+        return await file.verifiedChunks(of: tree).count == tree.shape.chunks
+    }
+
+    /// Waits until the engine has finished a command about a content.
+    func wait(
+        reporter: TransferReporter?,
+        for command: (RequestID) -> AttachmentCommand
+    ) async -> Result<Void, JournalError> {
+        let request: RequestID = port.takeRequest()
+        reporters[request] = reporter
+        let event: Event? = await port.perform(as: request) { .attachment(command($0)) }
+        reporters[request] = nil
+        if case .attachment(.finished(_, nil))? = event { return .success(()) }
+        port.handle(.attachment(.cancel(request)))
+        guard case .attachment(.finished(_, let cause?))? = event else {
+            return .failure(.cancelled)
+        }
+        return switch cause {
+        case .removed: .failure(.removed)
+        case .badManifest: .failure(.badManifest)
+        case .storage: .failure(failure ?? .removed)
+        case .noHolder(let missing): .failure(.noHolder(missing: missing))
+        }
+    }
+
+    // MARK: Streams
+
+    /// Returns the storage from which a stream reads: the local source, an earlier stream's cache, or `cache`.
+    func openStream(of content: ContentID, cache: StreamCache, readAhead: Int) -> any ChunkStorage {
+        if let source = external[content] as? FileSource { return source }
+        if let shared = external[content] as? StreamCache {
+            streamCounts[content, default: 0] += 1
+            return shared
+        }
+        fetch(content, into: cache, .streaming(0..<readAhead, reader: port.process.nodeID))
+        streamCounts[content] = 1
+        return cache
+    }
+
+    /// Fetches these chunks next, if `storage` is still the content's cache.
+    func advanceStream(of content: ContentID, in storage: any ChunkStorage, to chunks: Range<Int>) {
+        guard isCache(storage, of: content) else { return }
+        port.handle(.attachment(.fetch(content, .streaming(chunks, reader: port.process.nodeID))))
+    }
+
+    /// The last stream of a cache stops the fetch and frees it.
+    func closeStream(of content: ContentID, in storage: any ChunkStorage) {
+        guard isCache(storage, of: content) else { return }
         streamCounts[content]? -= 1
         guard streamCounts[content] == 0 else { return }
-        (external[content], streamCounts[content]) = (nil, nil)
-        node.handle(.attachment(.storageFailed(content)))
+        external[content] = nil
+        streamCounts[content] = nil
+        release(content)
     }
+
+    private func isCache(_ storage: any ChunkStorage, of content: ContentID) -> Bool {
+        storage is StreamCache && external[content] as? StreamCache === storage as? StreamCache
+    }
+
+    // MARK: Events
 
     func removeAll() { (files, external, errors, streamCounts) = ([:], [:], [:], [:]) }
 
-    func handle(_ event: AttachmentEvent, on node: isolated Node) {
+    func handle(_ event: AttachmentEvent) {
         switch event {
         case .allocate(let content, _) where external[content] != nil:
             guard let file = external[content] as? PartialFile,
-                let tree = node.driver.engine.attachments.tree(of: content)
+                let tree = port.tree(of: content)
             else { return }
-            Task {
+            port.spawn { port in
                 let chunks: [Int] = await file.verifiedChunks(of: tree)
-                guard node.contents.external[content] as? PartialFile === file else { return }
-                node.handle(.attachment(.resume(content, chunks: chunks)))
+                guard self.external[content] as? PartialFile === file else { return }
+                port.handle(.attachment(.resume(content, chunks: chunks)))
             }
         case .allocate(let content, let size):
             // An upload may have supplied the content since the engine emitted the event.
-            guard files[content] == nil || node.driver.engine.attachments.holding(content) != .all
+            guard files[content] == nil || port.holding(content) != .all
             else {
                 return
             }
             files[content] = ContentShape(size: size).map {
-                LazyContentFile(in: node.configuration.places.contents, shape: $0)
+                LazyContentFile(in: folder, shape: $0)
             }
         case .discard(let content):
-            guard !node.driver.engine.attachments.known.contains(content) else { return }
+            guard !port.knownContents.contains(content) else { return }
             (files[content], external[content], streamCounts[content]) = (nil, nil, nil)
-        case .verify(let part): arrivals.add((part, storage(of: part.content)), on: node)
+        case .verify(let part): arrivals.add((part, storage(of: part.content)), finish: finish)
         case .read(let content, let chunk, let peer):
             let file: (any ChunkStorage)? = storage(of: content)
             let leaf: Digest? =
                 file?.isMutable == true
-                ? node.driver.engine.attachments.tree(of: content)?.leaf(chunk) : nil
+                ? port.tree(of: content)?.leaf(chunk) : nil
             let read: Read = Read(
                 content: content,
                 chunk: chunk,
@@ -106,13 +195,9 @@ final class ContentStore {
                 file: file,
                 leaf: leaf
             )
-            reads.add(read, on: node)
-        case .holdersChanged(let content, let count):
-            for hub in node.registry.hubs {
-                for attachment in hub.attachments where attachment.content == content {
-                    hub.participation.journal.send(.stateChanged(attachment, holders: count))
-                }
-            }
+            reads.add(read, finish: finish)
+        // The journals report this one.
+        case .holdersChanged: break
         case .progress(let request, let done, let total, let holders, let isBlocked):
             reporters[request]?.report(
                 TransferProgress(
@@ -122,13 +207,13 @@ final class ContentStore {
                     holders: holders
                 )
             )
-        case .finished(let request, _): node.driver.answer(request, with: .attachment(event))
+        case .finished(let request, _): port.answer(request, with: .attachment(event))
         }
     }
 
-    private func fail(_ content: ContentID, _ error: ContentSourceError, on node: isolated Node) {
+    private func fail(_ content: ContentID, _ error: ContentSourceError) {
         if external[content] != nil { errors[content] = error }
-        node.handle(.attachment(.storageFailed(content)))
+        port.handle(.attachment(.storageFailed(content)))
     }
 
     private static func verify(
@@ -145,62 +230,23 @@ final class ContentStore {
         }
     }
 
-    private func finish(_ arrival: Arrival, _ receipt: Receipt, on node: isolated Node) {
+    private func finish(_ arrival: Arrival, _ receipt: Receipt) {
         let part: ContentExchange.Verification = arrival.part
         switch receipt {
         case .success(let (verdict, evicted)):
-            if let evicted { node.handle(.attachment(.evicted(part.content, chunk: evicted))) }
-            node.handle(.attachment(.verified(part, verdict)))
+            if let evicted { port.handle(.attachment(.evicted(part.content, chunk: evicted))) }
+            port.handle(.attachment(.verified(part, verdict)))
         case .failure(let error):
             failure = JournalError(error, needed: arrival.file?.shape.size ?? 0)
-            node.handle(.attachment(.verified(part, .notKept)))
-            fail(part.content, .system(error), on: node)
+            port.handle(.attachment(.verified(part, .notKept)))
+            fail(part.content, .system(error))
         }
     }
 
-    private func finish(_ read: Read, _ bytes: [UInt8]?, on node: isolated Node) {
-        node.handle(
+    private func finish(_ read: Read, _ bytes: [UInt8]?) {
+        port.handle(
             .attachment(.read(read.content, chunk: read.chunk, for: read.peer, bytes: bytes))
         )
-        if bytes == nil, read.leaf != nil { fail(read.content, .changedWhileReading, on: node) }
-    }
-}
-
-/// A content file that is created by the first thread that needs it.
-final class LazyContentFile: ChunkStorage {
-    let shape: ContentShape
-    var isMutable: Bool { false }
-    private let directory: String
-    private let created: Mutex<ContentFile?>
-
-    init(in directory: String, shape: ContentShape, file: ContentFile? = nil) {
-        self.directory = directory
-        self.shape = shape
-        created = Mutex(file)
-    }
-
-    convenience init(_ file: ContentFile, in directory: String) {
-        self.init(in: directory, shape: file.shape, file: file)
-    }
-
-    func file() throws(FileError) -> ContentFile {
-        try created.withLock { created throws(FileError) in
-            if let created { return created }
-            let file = try ContentFile(in: directory, shape: shape)
-            created = file
-            return file
-        }
-    }
-
-    func read(chunk: Int) throws(FileError) -> [UInt8]? { try file().read(chunk: chunk) }
-
-    func store(_ bytes: [UInt8], chunk: Int) throws(FileError) -> Int? {
-        try file().write(bytes, chunk: chunk)
-        return nil
-    }
-
-    @concurrent
-    func open(as content: ContentID) async throws(JournalError) -> Content {
-        do { return Content(content, try file()) } catch { throw JournalError(error, needed: 0) }
+        if bytes == nil, read.leaf != nil { fail(read.content, .changedWhileReading) }
     }
 }

@@ -1,5 +1,4 @@
 import MeshContent
-import MeshEngine
 package import MeshStore
 import MeshWire
 
@@ -19,27 +18,22 @@ package struct ContentStream: Sendable {
         let (chunk, start) = Int(offset).quotientAndRemainder(dividingBy: ContentLimits.chunkBytes)
         let bytes: [UInt8]? = try storage.read(chunk: chunk)
         if bytes == nil || chunk % 8 == 0 {
-            Task(executorPreference: node.loop) { await fetch(from: chunk, on: node) }
+            Task(executorPreference: node.loop) {
+                await node.read {
+                    $0.contents.advanceStream(
+                        of: attachment.content,
+                        in: storage,
+                        to: chunk..<chunk + readAhead
+                    )
+                }
+            }
         }
         guard let bytes, start < bytes.count else { return nil }
         return bytes[start...]
     }
 
     /// Call this once; the last stream of a cache stops the fetch and frees it.
-    package func close() async { await close(on: node) }
-
-    private func close(on node: isolated Node) {
-        if isCurrent(on: node) { node.contents.releaseCache(of: attachment.content, on: node) }
-    }
-
-    private func isCurrent(on node: isolated Node) -> Bool {
-        guard let cache = storage as? StreamCache else { return false }
-        return node.contents.external[attachment.content] as? StreamCache === cache
-    }
-
-    private func fetch(from chunk: Int, on node: isolated Node) {
-        guard isCurrent(on: node) else { return }
-        let mode: FetchMode = .streaming(chunk..<chunk + readAhead, reader: node.id)
-        node.handle(.attachment(.fetch(attachment.content, mode)))
+    package func close() async {
+        await node.read { $0.contents.closeStream(of: attachment.content, in: storage) }
     }
 }

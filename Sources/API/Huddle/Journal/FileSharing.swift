@@ -32,23 +32,25 @@ package struct FileSharing: Sendable {
 
     package let session: Session
     private var node: Node { session.node }
-    private var operations: JournalOperations { JournalOperations(session: session.key) }
+    private var handle: SessionHandle { session.handle }
 
     /// Joins the standing session of this name, and starts it if need be.
     package init(_ name: String, in room: Room) async throws(HuddleError) {
-        var options: SessionOptions = SessionOptions(capacity: UInt8(Limits.members))
-        options.attachmentLimit = SessionLimits.attachmentBytes
-        session = try await room.node.standingSession(name, options: options, in: room.membership)
+        session = room.session(
+            try await room.stay.run { stay throws(HuddleError) in
+                var options: SessionOptions = SessionOptions(capacity: UInt8(Limits.members))
+                options.attachmentLimit = SessionLimits.attachmentBytes
+                return try await stay.sessions.joinStanding(name, options: options)
+            }
+        )
     }
 
     /// The attachments that this node may have, now and after each change.
     package func attachments() async -> some AsyncSequence<[Attachment], Never> & Sendable {
-        await node.withHub(of: session.key) { hub, _ in
-            hub.participation.attachments.subscribe(
-                startingWith: hub.end == nil ? [hub.attachments] : []
-            )
-        }
-        .map { [id = node.id] in $0.filter { $0.recipients.isEmpty || $0.recipients.contains(id) } }
+        await handle.read { $0.journal.subscribeToLists() }
+            .map { [id = node.id] in
+                $0.filter { $0.recipients.isEmpty || $0.recipients.contains(id) }
+            }
     }
 
     /// Hashes a source for ``offer(_:)``.
@@ -83,45 +85,32 @@ package struct FileSharing: Sendable {
 
     /// Offers all drafts or none, and serves their sources from where they are.
     package func offer(_ drafts: [Draft]) async throws(JournalError) -> [Attachment] {
-        try await offer(drafts, on: node)
-    }
-
-    private func offer(
-        _ drafts: [Draft],
-        on node: isolated Node
-    ) async throws(JournalError) -> [Attachment] {
-        var entries: [JournalEntry] = []
-        for draft in drafts {
-            var entry: JournalEntry = draft.entry
-            entry.id = node.driver.newIdentifier()
-            entries.append(entry)
-            node.contents.external[entry.root] = draft.source
-            node.contents.errors[entry.root] = nil
-            node.handle(.attachment(.pin(entry.root, draft.tree)))
+        try await handle.perform { hub throws(JournalError) in
+            try await hub.journal.offer(drafts.map { ($0.entry, $0.tree, $0.source) })
         }
-        defer { for entry in entries { node.handle(.attachment(.unpin(entry.root))) } }
-        return try await operations.submit(entries, on: node)
     }
 
     /// Makes the offers again that ended with their session while this node was stopped.
     ///
     /// After an error, the next call or start continues with the remaining ones.
     package func restoreOffers(where isWanted: (Attachment) -> Bool) async throws(JournalError) {
-        let lost: [JournalRecord]? = await node.withHub(of: session.key) { _, node in
-            node.state(of: session.key).flatMap {
-                node.formerOffers?.lost(by: $0, in: session.key.membership)
-            }
+        let lost: [JournalRecord]? = await handle.stay.read { stay in
+            stay.hubs[session.id].context.state.flatMap { stay.formerOffers?.lost(by: $0) }
         }
         guard let lost else { return }
         for record in lost where isWanted(Attachment(record, of: session.id)) {
-            _ = try await operations.submit(record.entry, on: node)
+            _ = try await handle.perform { hub throws(JournalError) in
+                try await hub.journal.submit([record.entry])
+            }
         }
-        await node.withHub(of: session.key) { _, node in node.stay.formerOffers.take()?.discard() }
+        await handle.stay.read { $0.formerOffers.take()?.discard() }
     }
 
     /// Removes offers, and waits long enough for the next removal to be within the leader's limit.
     package func withdraw(_ attachments: [Attachment]) async throws(JournalError) {
-        try await operations.submitRemoval(of: attachments.map(\.id), on: node)
+        try await handle.perform { hub throws(JournalError) in
+            try await hub.journal.submitRemoval(of: attachments.map(\.id))
+        }
         await node.sleep(for: .seconds(1) / CommandType.removalPace.perSecond)
     }
 
@@ -142,23 +131,24 @@ package struct FileSharing: Sendable {
         let updates: MailboxSequence<TransferProgress> = reporter.mailbox.makeSequence()
         Task { for await update in updates { progress(update) } }
         defer { reporter.mailbox.finish() }
-        await fetch(attachment, into: file, .resuming, on: node)
+        let content: ContentID = attachment.content
+        await node.read { $0.contents.fetch(content, into: file, .resuming) }
         while true {
             do throws(JournalError) {
-                try await operations.wait(reporter: reporter, on: node) {
-                    .load($0, attachment.content)
+                try await handle.perform { hub throws(JournalError) in
+                    try await hub.journal.wait(reporter: reporter) { .load($0, content) }
                 }
                 break
             } catch .noHolder {
                 continue
             } catch {
                 let cause: ContentSourceError? = await failure(of: attachment)
-                await release(attachment)
+                await node.read { $0.contents.release(content) }
                 throw cause ?? error
             }
         }
         // Another program may have changed the file, and an offer of the same content ends the fetch early.
-        guard await isIntact(file, attachment, on: node) else {
+        guard await node.perform({ await $0.contents.isIntact(file, as: content) }) else {
             guard mayRetry else { throw ContentSourceError.changedWhileReading }
             return try await download(attachment, into: folder, mayRetry: false, progress: progress)
         }
@@ -167,12 +157,7 @@ package struct FileSharing: Sendable {
             isFolder: attachment.fileCount != nil,
             attributes: FileAttributes(mediaType: attachment.type)
         )
-        await node.withHub(of: session.key) { _, node in
-            guard node.contents.external[attachment.content] as? PartialFile === file else {
-                return
-            }
-            node.contents.external[attachment.content] = delivery.source
-        }
+        await node.read { $0.contents.serve(content, from: delivery.source, insteadOf: file) }
         return delivery
     }
 
@@ -186,10 +171,10 @@ package struct FileSharing: Sendable {
 
     /// Whether this node or a connected one has all of an attachment, or its sender is present.
     package func isAvailable(_ attachment: Attachment) async -> Bool {
-        await node.withHub(of: session.key) { _, node in
-            node.driver.engine.attachments.holding(attachment.content) == .all
-                || node.driver.engine.attachments.holderCount(of: attachment.content) > 0
-                || node.participants(of: session.key).contains {
+        await handle.read { hub in
+            hub.context.port.holding(attachment.content) == .all
+                || hub.context.port.holderCount(of: attachment.content) > 0
+                || hub.context.participants.contains {
                     $0.node == attachment.sender && $0.isPresent
                 }
         }
@@ -197,10 +182,7 @@ package struct FileSharing: Sendable {
 
     /// Whether this node serves an attachment from a file that it has verified.
     package func isServing(_ attachment: Attachment) async -> Bool {
-        await node.withHub(of: session.key) { _, node in
-            node.driver.engine.attachments.holding(attachment.content) == .all
-                && node.contents.external[attachment.content] is FileSource
-        }
+        await node.read { $0.contents.isServing(attachment.content) }
     }
 
     /// Serves an attachment again after a restart, if the source still has its content.
@@ -215,10 +197,9 @@ package struct FileSharing: Sendable {
             ),
             content == attachment.content
         else { throw .changedWhileReading }
-        await node.withHub(of: session.key) { _, node in
-            node.contents.external[content] = source
-            node.handle(.attachment(.pin(content, tree)))
-            node.handle(.attachment(.unpin(content)))
+        await node.read {
+            $0.contents.pin(content, tree, servingFrom: source)
+            $0.contents.unpin(content)
         }
     }
 
@@ -237,74 +218,30 @@ package struct FileSharing: Sendable {
             in: isInMemory ? "" : node.configuration.places.contents
         )
         let chunks: Int = readAhead / ContentLimits.chunkBytes
-        return await stream(attachment, into: cache, readAhead: chunks, on: node)
-    }
-
-    private func stream(
-        _ attachment: Attachment,
-        into cache: StreamCache,
-        readAhead: Int,
-        on node: isolated Node
-    ) -> ContentStream {
-        let content: ContentID = attachment.content
-        var storage: (any ChunkStorage)? = node.contents.external[content]
-        if !(storage is StreamCache || storage is FileSource) {
-            fetch(attachment, into: cache, .streaming(0..<readAhead, reader: node.id), on: node)
-            storage = cache
-        }
-        if let used = storage as? StreamCache {
-            node.contents.retainCache(of: content, isNew: used === cache)
+        let storage: any ChunkStorage = await node.read {
+            $0.contents.openStream(of: attachment.content, cache: cache, readAhead: chunks)
         }
         return ContentStream(
             attachment: attachment,
-            storage: storage ?? cache,
-            readAhead: readAhead,
+            storage: storage,
+            readAhead: chunks,
             node: node
         )
     }
 
-    /// Stops fetching and serving an attachment.
-    private func release(_ attachment: Attachment) async {
-        await node.handle(.attachment(.storageFailed(attachment.content)))
-    }
-
     /// Why this node has stopped fetching or serving an attachment, if its storage failed.
     package func failure(of attachment: Attachment) async -> ContentSourceError? {
-        await node.withHub(of: session.key) { _, node in node.contents.errors[attachment.content] }
+        await failures[attachment.content]
     }
 
     /// The same for all contents.
     package var failures: [ContentID: ContentSourceError] {
-        get async { await node.withHub(of: session.key) { _, node in node.contents.errors } }
+        get async { await node.read(\.contents.errors) }
     }
 
     private func shape(_ attachment: Attachment) throws(JournalError) -> ContentShape {
         guard let shape = ContentShape(size: attachment.size) else { throw .badManifest }
         return shape
-    }
-
-    private func fetch(
-        _ attachment: Attachment,
-        into storage: any ChunkStorage,
-        _ mode: FetchMode,
-        on node: isolated Node
-    ) {
-        let content: ContentID = attachment.content
-        // Whatever is held already is in other storage.
-        node.handle(.attachment(.storageFailed(content)))
-        node.handle(.attachment(.fetch(content, mode)))
-        (node.contents.external[content], node.contents.errors[content]) = (storage, nil)
-    }
-
-    private func isIntact(
-        _ file: PartialFile,
-        _ attachment: Attachment,
-        on node: isolated Node
-    ) async -> Bool {
-        guard let tree = node.driver.engine.attachments.tree(of: attachment.content) else {
-            return false
-        }
-        return await file.verifiedChunks(of: tree).count == tree.shape.chunks
     }
 }
 

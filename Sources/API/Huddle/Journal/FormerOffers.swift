@@ -15,7 +15,6 @@ package struct FormerOffers: Sendable {
 
     private static let fileName: String = "offers"
 
-    private let membership: MembershipID
     private var file: StateFile
     private var items: [Item]
 
@@ -24,11 +23,10 @@ package struct FormerOffers: Sendable {
         of node: NodeID,
         in state: RecoveredState?,
         room: RoomID,
-        _ membership: MembershipID,
         folder: String,
         warn: (String) -> Void
     ) {
-        (self.membership, file) = (membership, StateFile("\(folder)/\(Self.fileName)"))
+        file = StateFile("\(folder)/\(Self.fileName)")
         items = Self.stored(of: node, in: state)
         var earlier: [Item]? = []
         file.load {
@@ -49,9 +47,8 @@ package struct FormerOffers: Sendable {
         }
     }
 
-    /// Returns those whose session was replaced by this one, in the same room.
-    func lost(by session: RoomSession, in current: MembershipID) -> [JournalRecord] {
-        guard current == membership else { return [] }
+    /// Returns those whose session was replaced by this one.
+    func lost(by session: RoomSession) -> [JournalRecord] {
         let listed: Set<AttachmentID> = Set(session.journal.map(\.entry.id))
         return items.filter {
             $0.sessionStart != session.startedAt && !listed.contains($0.record.entry.id)

@@ -8,10 +8,7 @@ import MeshWire
 /// told to ``keep()`` it, keeps what stands in it, up to the session's ``Session/Options/attachmentLimit`` each
 /// and 1 GB in all, so that whoever added something may leave. What is kept goes with the session.
 public struct Journal: Sendable {
-    let session: SessionKey
-    let node: Node
-
-    var operations: JournalOperations { JournalOperations(session: session) }
+    let session: SessionHandle
 
     /// Metadata of at most this many bytes stand in the log; it is there with the entry.
     public static let shortMetadataBytes = 1024
@@ -20,7 +17,7 @@ public struct Journal: Sendable {
 
     /// From now on this node keeps what stands in the journal, for others and for later.
     public func keep() async {
-        await node.read(in: session.membership) { $0.handle(.attachment(.keep(session.id))) }
+        await session.read { $0.journal.keep() }
     }
 
     /// All attachments, at once and at each change, in the order of the room's log.
@@ -30,11 +27,7 @@ public struct Journal: Sendable {
     public var attachments: MailboxSequence<[Attachment]> {
         get async {
             await keep()
-            return await node.withHub(of: session) { hub, _ in
-                hub.participation.attachments.subscribe(
-                    startingWith: hub.end == nil ? [hub.attachments] : []
-                )
-            }
+            return await session.read { $0.journal.subscribeToLists() }
         }
     }
 
@@ -42,8 +35,7 @@ public struct Journal: Sendable {
     public var changes: MailboxSequence<JournalChange> {
         get async {
             await keep()
-            return await node.withHub(of: session) { hub, _ in hub.participation.journal.subscribe()
-            }
+            return await session.read { $0.journal.subscribeToChanges() }
         }
     }
 
@@ -70,14 +62,15 @@ public struct Journal: Sendable {
         metadata: [UInt8] = []
     ) -> Upload {
         Transfer(journal: self, content: { $0.content }) { reporter throws(JournalError) in
-            try await operations.add(
-                source,
-                name: name,
-                type: type,
-                metadata: metadata,
-                reporter: reporter,
-                on: node
-            )
+            try await session.perform { hub throws(JournalError) in
+                try await hub.journal.add(
+                    source,
+                    name: name,
+                    type: type,
+                    metadata: metadata,
+                    reporter: reporter
+                )
+            }
         }
     }
 
@@ -87,12 +80,9 @@ public struct Journal: Sendable {
     /// `noSpace`, `unreadable`, `sessionInvalidated`, `cancelled`.
     public func load(_ attachment: Attachment) -> Download {
         Transfer(journal: self, content: { $0.id }) { reporter throws(JournalError) in
-            try await operations.load(
-                attachment.content,
-                of: attachment,
-                reporter: reporter,
-                on: node
-            )
+            try await session.perform { hub throws(JournalError) in
+                try await hub.journal.load(attachment.content, of: attachment, reporter: reporter)
+            }
         }
     }
 
@@ -101,12 +91,9 @@ public struct Journal: Sendable {
     /// Throws as ``load(_:)`` does.
     public func metadata(of attachment: Attachment) async throws(JournalError) -> [UInt8] {
         guard attachment.metadataContent != .zero else { return attachment.metadata }
-        let content = try await operations.load(
-            attachment.metadataContent,
-            of: attachment,
-            reporter: nil,
-            on: node
-        )
+        let content = try await session.perform { hub throws(JournalError) in
+            try await hub.journal.load(attachment.metadataContent, of: attachment, reporter: nil)
+        }
         return try content.read(Int(content.size))
     }
 
@@ -115,11 +102,13 @@ public struct Journal: Sendable {
     /// Throws `sessionInvalidated`, `tooFast`, `cancelled`, and `refused` unless ``Session/Options/mayRemove``
     /// lets this node.
     public func remove(_ attachment: Attachment) async throws(JournalError) {
-        try await operations.remove(attachment.id, on: node)
+        try await session.perform { hub throws(JournalError) in
+            try await hub.journal.remove(attachment.id)
+        }
     }
 }
 
 extension Session {
     /// The session's attachments.
-    public var journal: Journal { Journal(session: key, node: node) }
+    public var journal: Journal { Journal(session: handle) }
 }

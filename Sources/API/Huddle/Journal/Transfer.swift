@@ -49,7 +49,7 @@ public struct Transfer<Value: Sendable>: AsyncSequence, Sendable {
         content: @escaping @Sendable (Value) -> ContentID,
         _ body: @escaping @Sendable (TransferReporter) async throws(JournalError) -> Value
     ) {
-        let reporter = TransferReporter(clock: journal.node.loop)
+        let reporter = TransferReporter(clock: journal.session.node.loop)
         updates = reporter.mailbox.makeSequence()
         self.journal = journal
         self.content = content
@@ -76,8 +76,8 @@ public struct Transfer<Value: Sendable>: AsyncSequence, Sendable {
     /// Throws what the transfer throws, `removed` if the attachment goes meanwhile, and `cancelled`.
     public func heldElsewhere(by count: Int = 1) async throws(JournalError) {
         let value = try await value
-        try await journal.operations.wait(on: journal.node) {
-            .awaitHolders($0, content(value), count: count)
+        try await journal.session.perform { hub throws(JournalError) in
+            try await hub.journal.wait { .awaitHolders($0, content(value), count: count) }
         }
     }
 

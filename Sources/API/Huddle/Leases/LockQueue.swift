@@ -1,4 +1,3 @@
-import MeshEngine
 import MeshSession
 package import MeshWire
 
@@ -10,12 +9,12 @@ package struct LockQueue: Sendable {
     package fileprivate(set) var requests: [(node: NodeID, isPresent: Bool)] = []
 }
 
-extension Node {
-    /// The locks of all sessions in this node's own state, in the order of their oldest requests.
-    package var lockQueues: [LockQueue] {
+extension LockQueue {
+    /// Groups requests by their locks, in the order of each lock's oldest request.
+    static func queues(of requests: [LockRequest]) -> [LockQueue] {
         var queues: [LockQueue] = []
         var indices: [[UInt8]: Int] = [:]
-        for request in driver.engine.room?.locks.requests ?? [] {
+        for request in requests {
             let key: [UInt8] = request.session.bytes + request.name
             let index: Int = indices[key] ?? queues.count
             if indices.updateValue(index, forKey: key) == nil {

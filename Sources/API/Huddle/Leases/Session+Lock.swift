@@ -18,14 +18,14 @@ extension Session {
         public var token: UInt64 { fence.token }
         package let fence: Fence
 
-        private let node: Node
+        private let stay: StayHandle
         private let status: LockStatus
         private let isReleasedInTime: Atomic<Bool> = Atomic(false)
 
-        fileprivate init(fence: Fence, status: LockStatus, node: Node) {
+        fileprivate init(fence: Fence, status: LockStatus, stay: StayHandle) {
             self.fence = fence
             self.status = status
-            self.node = node
+            self.stay = stay
         }
 
         deinit { giveUp() }
@@ -37,7 +37,7 @@ extension Session {
 
         /// How long the lock is certain to be held from now.
         package var remaining: Duration {
-            status.end.map { max($0 - node.loop.now, .zero) } ?? .zero
+            status.end.map { max($0 - stay.node.instant, .zero) } ?? .zero
         }
 
         /// Waits until the primary side has renewed the lease, and returns `false` if it is lost or cancelled first.
@@ -45,7 +45,7 @@ extension Session {
         /// After `true`, later holders see what this node had written before the call, also under `available`.
         public func confirm() async -> Bool {
             let events: MailboxSequence<LockEvent> = status.events()
-            let goal: Instant = await node.renewLease()
+            let goal: Instant = await stay.run { $0.locks.renew() }
             for await case .held(_, let until) in events where until >= goal { return isHeld }
             return false
         }
@@ -66,16 +66,13 @@ extension Session {
         public func release() async {
             if isHeld { isReleasedInTime.store(true, ordering: .releasing) }
             guard status.close() else { return giveUp() }
-            _ = await node.perform(as: status.request, within: .seconds(2), cancellation: .ignored)
-            {
-                .lease(.unlock($0))
-            }
+            await stay.run { await $0.locks.release(status.request) }
         }
 
         /// Passes the lock on without waiting.
         package func giveUp() {
             status.close()
-            node.post(.unlock(status.request))
+            stay.node.post(.unlock(status.request))
         }
     }
 
@@ -92,23 +89,21 @@ extension Session {
         guard (1...Limits.keyBytes).contains(name.utf8.count) else {
             throw HuddleError(.tooLarge, "a lock's name must be 1 to \(Limits.keyBytes) bytes long")
         }
-        let status: LockStatus = LockStatus(node.takeRequest())
+        let status: LockStatus = LockStatus(node.sends.takeRequest())
         let events: MailboxSequence<LockEvent> = status.events()
-        let (room, holder): (UInt64, UInt64) = try await node.requestLock(
-            name,
-            in: key,
-            timeout: timeout,
-            status: status
-        )
+        let (room, holder): (UInt64, UInt64) = try await handle.stay.run {
+            stay throws(HuddleError) in
+            try stay.locks.request(name, in: id, timeout: timeout, status: status)
+        }
         var iterator: MailboxSequence<LockEvent>.Iterator = events.makeAsyncIterator()
         switch await iterator.next() {
         case .held(let token, _)?:
             let fence: Fence = Fence(room: room, holder: holder, token: token)
-            return Lock(fence: fence, status: status, node: node)
-        case .ended(let ending)?: throw await node.error(for: ending)
+            return Lock(fence: fence, status: status, stay: handle.stay)
+        case .ended(let ending)?: throw await handle.stay.run { $0.locks.error(for: ending) }
         case nil:
             node.post(.unlock(status.request))
-            throw await node.abandoned
+            throw await node.isStopped ? .stopped : .cancelled
         }
     }
 
@@ -154,59 +149,5 @@ extension HuddleError {
             hint: nil,
             commandHint: "run 'huddle locks' to see who holds it"
         )
-    }
-}
-
-extension Node {
-    /// Passes a command to the engine from any thread.
-    nonisolated func post(_ command: LeaseCommand) {
-        loop.execute { [weak self] in
-            self?.assumeIsolated { if !$0.isStopped { $0.handle(.lease(command)) } }
-        }
-    }
-
-    func hear(_ event: LockEvent, of request: RequestID) {
-        stay.locks[request]?.take(event)
-        guard case .ended = event else { return }
-        stay.locks[request] = nil
-        driver.answer(request, with: nil)
-    }
-
-    /// Starts a renewal, and returns when the lease ends if that is confirmed.
-    fileprivate func renewLease() -> Instant {
-        defer { if !isStopped { handle(.lease(.renew)) } }
-        return loop.turnInstant + LeaseTimes.lease
-    }
-
-    /// Returns the parts of the grant's ``Fence`` that are known before its token.
-    fileprivate func requestLock(
-        _ name: String,
-        in session: SessionKey,
-        timeout: Duration?,
-        status: LockStatus
-    ) throws(HuddleError) -> (room: UInt64, holder: UInt64) {
-        try require(session.membership)
-        guard !Task.isCancelled else { throw .cancelled }
-        // A node may be out of the shared session for a while, during which a request only has to wait.
-        guard session.id == .shared || localParticipant(of: session) != nil else {
-            throw .notJoined
-        }
-        stay.locks[status.request] = status
-        let bounded: Duration? = timeout.map { min(max($0, .zero), .seconds(1_000_000_000)) }
-        handle(.lease(.lock(status.request, name: name, session: session.id, timeout: bounded)))
-        return (driver.engine.fenceRoom ?? 0, driver.engine.process.tag)
-    }
-
-    fileprivate func error(for ending: LockEvent.Ending) -> HuddleError {
-        switch ending {
-        case .released, .lost: isStopped ? .stopped : isMember ? .notJoined : .membershipEnded
-        case .full: HuddleError(.full(.locks, limit: SessionLimits.lockRequests))
-        case .tooSlow: .unresponsive("the links to the other members are too slow to hold a lock")
-        case .taken: .lockTaken
-        case .timedOut where stay.view?.isPrimary == true:
-            HuddleError(.timedOut, "the lock was not granted in time")
-        case .timedOut:
-            .unresponsive("the lock was not granted in time, because \(primaryShortage)")
-        }
     }
 }

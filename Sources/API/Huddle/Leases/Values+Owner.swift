@@ -8,14 +8,22 @@ extension Values {
     ///
     /// They are also deleted while the node has been out of reach for six seconds, and return with it.
     public final class Owner: Sendable {
-        fileprivate let node: Node
+        private let node: Node
         fileprivate let number: UInt64
-        fileprivate let hasEnded: Atomic<Bool> = Atomic(false)
+        private let hasEnded: Atomic<Bool> = Atomic(false)
 
         /// Creates an owner for values that are written through `node`.
-        public init(on node: Node) { (self.node, number) = (node, node.takeRequest()) }
+        public init(on node: Node) {
+            self.node = node
+            number = node.sends.takeRequest()
+        }
 
         deinit { end() }
+
+        /// Returns whether it may own further values of the node that has this queue.
+        func isActive(with sends: SendQueue) -> Bool {
+            node.sends === sends && !hasEnded.load(ordering: .sequentiallyConsistent)
+        }
 
         /// Deletes its values without waiting; it can own no others afterward.
         public func end() {
@@ -45,29 +53,11 @@ extension Values {
             expected: expected.inner
         )
         do {
-            return Revision(
-                try await node.submit(write, of: owner, in: session, mergeable: mergeable).position
-            )
+            return try await session.perform { hub throws(HuddleError) in
+                try await hub.values.write(write, of: owner, isFinal: mergeable ? false : nil)
+            }
         } catch {
             throw ValueError(error)
         }
-    }
-}
-
-extension Node {
-    fileprivate func submit(
-        _ write: EphemeralWrite,
-        of owner: Values.Owner,
-        in session: SessionKey,
-        mergeable: Bool
-    ) async throws(HuddleError) -> Committed {
-        if session.id == .shared { await waitForSharedSession() }
-        try require(session.membership)
-        guard owner.node === self, !owner.hasEnded.load(ordering: .sequentiallyConsistent) else {
-            throw HuddleError(.refused, "the value's owner has ended, or belongs to another node")
-        }
-        defer { withExtendedLifetime(owner) {} }
-        let terms: WriteTerms = try terms(isFinal: mergeable ? false : nil)
-        return try await committed(within: .seconds(20)) { .lease(.write($0, write, terms: terms)) }
     }
 }

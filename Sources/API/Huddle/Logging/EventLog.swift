@@ -5,13 +5,21 @@ import MeshWire
 
 /// Turns a node's events into ``LogEvent``s, and passes them to a handler off the node's thread.
 final class EventLog {
+    private let port: any EnginePort
+    private let offlineName: (NodeID) -> String
     private let mailbox: Mailbox<LogEvent> = Mailbox(.newest(4096))
     private var members: [NodeID: Member] = [:]
     private var paths: [NodeID: SocketAddress] = [:]
     private var leader: NodeID?
     private var nextDuplicateWarning: Instant = .zero
 
-    init(handler: @escaping @Sendable (LogEvent) -> Void) {
+    init(
+        port: any EnginePort,
+        offlineName: @escaping (NodeID) -> String,
+        handler: @escaping @Sendable (LogEvent) -> Void
+    ) {
+        self.port = port
+        self.offlineName = offlineName
         Task { [events = mailbox.makeSequence()] in
             for await event in events { handler(event) }
         }
@@ -21,10 +29,10 @@ final class EventLog {
 
     func finish() { mailbox.finish() }
 
-    func record(_ update: RoomUpdate, on node: isolated Node) {
+    func record(_ update: RoomUpdate, among list: MemberList) {
         switch update {
         case .memberJoined, .memberAway, .memberReturned, .memberLeft, .nameChanged:
-            recordMembers(on: node)
+            recordMembers(among: list)
         case .view(let view):
             // A node that starts alone has had no election.
             guard let new = view.leader,
@@ -35,7 +43,7 @@ final class EventLog {
             let count: Int = view.members.count
             write(
                 .election,
-                "\(name(new, node)) leads view \(view.epoch) with \(count) present",
+                "\(name(new, list)) leads view \(view.epoch) with \(count) present",
                 new
             )
         case .merged(let summary):
@@ -46,27 +54,29 @@ final class EventLog {
         case .writesDiscarded(let count):
             warn(.merge, "a merge discarded \(count) command(s) of this side")
         case .inviteUsed(let slot, let guest):
-            write(.invitation, "invitation \(slot) admitted \(name(guest, node))", guest)
+            write(.invitation, "invitation \(slot) admitted \(name(guest, list))", guest)
         case .inviteBurned(let slot, let reason): write(.invitation, "\(reason) (number \(slot))")
         case .left:
             (members, leader) = ([:], nil)
-            if !node.isStopped { write(.membership, "this node left the room", node.id) }
+            if !port.isStopping {
+                write(.membership, "this node left the room", port.process.nodeID)
+            }
         default: break
         }
     }
 
-    func record(_ event: AuditEvent, on node: isolated Node) {
+    func record(_ event: AuditEvent, among list: MemberList) {
         switch event {
         case .wrongGuess(let slot, let source):
             warn(.invitation, "wrong guess at invitation \(slot) from \(source)")
         case .removed(.zero, let author):
-            write(.removal, "\(name(author, node)) removed all unlisted keys")
+            write(.removal, "\(name(author, list)) removed all unlisted keys")
         case .removed(let member, let author):
             let names: [String] = [member, author].map {
-                name($0, node, offline: node.configuration.offlineName)
+                name($0, list, offline: offlineName)
             }
             write(.removal, "\(names[0]) was removed by \(names[1])", member)
-        case .evicted: warn(.removal, LogEvent.evicted, node.id)
+        case .evicted: warn(.removal, LogEvent.evicted, port.process.nodeID)
         case .secretsNotLocked:
             warn(
                 .system,
@@ -75,14 +85,18 @@ final class EventLog {
         }
     }
 
-    func record(_ change: PeerChange, of peer: NodeID, on node: isolated Node) {
+    func record(_ change: PeerChange, of peer: NodeID, among list: MemberList) {
         switch change {
-        case .connected(let address): recordPath(address, to: peer, on: node)
-        case .migrated(let path): recordPath(path.remote, to: peer, on: node)
+        case .connected(let address): recordPath(address, to: peer, among: list)
+        case .migrated(let path): recordPath(path.remote, to: peer, among: list)
         case .disconnected: paths[peer] = nil
-        case .replacedLocalNode where nextDuplicateWarning <= node.instant:
-            nextDuplicateWarning = node.instant + .seconds(60)
-            warn(.duplicateIdentity, "another machine uses this node's identity", node.id)
+        case .replacedLocalNode where nextDuplicateWarning <= port.now:
+            nextDuplicateWarning = port.now + .seconds(60)
+            warn(
+                .duplicateIdentity,
+                "another machine uses this node's identity",
+                port.process.nodeID
+            )
         default: break
         }
     }
@@ -93,8 +107,8 @@ final class EventLog {
     }
 
     /// Compares lists, because a member's name arrives after the member.
-    private func recordMembers(on node: isolated Node) {
-        let named: [Member] = node.members.filter { !$0.isLocal && !$0.name.isEmpty }
+    private func recordMembers(among list: MemberList) {
+        let named: [Member] = list.all.filter { !$0.isLocal && !$0.name.isEmpty }
         let current: [NodeID: Member] = Dictionary(named.map { ($0.node, $0) }) {
             $0.isPresent ? $0 : $1
         }
@@ -113,27 +127,27 @@ final class EventLog {
         }
     }
 
-    private func recordPath(_ address: SocketAddress, to peer: NodeID, on node: isolated Node) {
+    private func recordPath(_ address: SocketAddress, to peer: NodeID, among list: MemberList) {
         let former: SocketAddress? = paths.updateValue(address, forKey: peer)
         guard former != address else { return }
         var text: String = "\(address)"
         if let relay = address.relayed?.relay {
-            let helper: NodeID? = node.members.first { $0.node.words.0 == relay }?.node
-            text = if let helper { "via \(name(helper, node))" } else { "via another member" }
+            let helper: NodeID? = list.all.first { $0.node.words.0 == relay }?.node
+            text = if let helper { "via \(name(helper, list))" } else { "via another member" }
         }
         write(
             .path,
-            "the path to \(name(peer, node)) is \(former == nil ? "" : "now ")\(text)",
+            "the path to \(name(peer, list)) is \(former == nil ? "" : "now ")\(text)",
             peer
         )
     }
 
     private func name(
         _ id: NodeID,
-        _ node: isolated Node,
+        _ list: MemberList,
         offline: (NodeID) -> String = { _ in "" }
     ) -> String {
-        var name: String = if let member = members[id] { member.name } else { node.name(of: id) }
+        var name: String = if let member = members[id] { member.name } else { list.name(of: id) }
         if name.isEmpty { name = offline(id) }
         return name.isEmpty ? id.shortFingerprint : "\(name) (\(id.shortFingerprint))"
     }

@@ -125,21 +125,17 @@ actor MachineDriver<State: ReplicableState> {
             if view.epoch == confirmed.epoch { calls.finalize(tokens) }
         case .expire:
             await port.pause()
-            let now: Instant = port.node.instant
+            let now: Instant = port.now
             guard calls.hasOverdue(now: now) else { return }
             var error: HuddleError = .unresponsive("the room did not respond in time")
             if view.lacksDisk {
                 error = .unresponsive("no durable member was reached in time")
             } else if !view.isPrimary {
-                error = HuddleError(
-                    .timedOut,
-                    await port.node.primaryShortage,
-                    hint: await port.node.waysOut
-                )
+                error = await port.shortage()
             }
             calls.fail(with: error) { $0.deadline <= now }
         case .rejoin:
-            do { try await port.node.joinSession(port.session) } catch {
+            do { try await port.rejoin() } catch {
                 if error.kind == .refused { stop(with: error) }
             }
             await port.pause()

@@ -18,8 +18,7 @@ public final class Replicated<State: ReplicableState>: Observable, Sendable {
             )
         }
         let replica = StateReplica(initial)
-        let view: LogView = try await port.open(with: replica.snapshot())
-        let writer: UInt64 = await port.node.randomNumber()
+        let (view, writer): (LogView, UInt64) = try await port.open(with: replica.snapshot())
         self.port = port
         store = ReplicaStore(replica)
         driver = MachineDriver(port: port, store: store, view: view, writer: writer)
@@ -41,8 +40,7 @@ public final class Replicated<State: ReplicableState>: Observable, Sendable {
     /// Returns a state with every command that this side of the room had committed before the call.
     public func current() async throws(HuddleError) -> State {
         if let failure { throw failure }
-        try await port.node.catchUp()
-        try await driver.synchronize(with: port.view())
+        try await driver.synchronize(with: port.currentView())
         return state
     }
 
@@ -109,13 +107,13 @@ public final class Replicated<State: ReplicableState>: Observable, Sendable {
         // A command that cannot be decoded would stop every replica.
         let decoded: State.Command = try MachineCoding.decode(payload, as: "the command")
         let request = CallTable<State>.Request(
-            token: port.node.takeRequest(),
+            token: port.session.node.sends.takeRequest(),
             command: decoded,
             payload: payload,
-            terms: try await port.node.terms(
+            terms: try await port.terms(
                 isFinal: requiringPrimary ? true : mergeable ? false : nil
             ),
-            deadline: port.node.instant + min(max(timeout, .zero), .seconds(1_000_000_000))
+            deadline: port.now + min(max(timeout, .zero), .seconds(1_000_000_000))
         )
         defer { withExtendedLifetime(self) {} }
         return try await driver.submit(request)
@@ -130,6 +128,6 @@ extension Session {
     public func replicate<State: ReplicableState>(
         _ initial: State
     ) async throws(HuddleError) -> Replicated<State> {
-        try await Replicated(initial, port: MachinePort(session: key, node: node))
+        try await Replicated(initial, port: MachinePort(session: handle))
     }
 }

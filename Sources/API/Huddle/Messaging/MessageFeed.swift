@@ -73,8 +73,6 @@ package final class MessageFeed: Suspending, @unchecked Sendable {
 extension Session {
     /// Returns a new reader of a channel, as ``messages(on:mode:)`` does.
     package func feed(on channel: String, mode: DeliveryMode) async -> MessageFeed {
-        await node.withHub(of: key) { hub, _ in
-            MessageFeed(hub.queue(Channel(channel, lane: mode.lane)))
-        }
+        await handle.read { MessageFeed($0.inbox.queue(Channel(channel, lane: mode.lane))) }
     }
 }

@@ -1,4 +1,3 @@
-import MeshEngine
 import MeshMessaging
 public import MeshWire
 
@@ -30,20 +29,15 @@ public struct BackPressure: Hashable, Sendable {
     public let channel: String
 }
 
-extension Node {
-    /// The current message counts.
-    public var messageStatistics: MessageStatistics {
-        pollReaders(all: true)
-        let counts: MessagingStatistics = driver.engine.messaging.statistics
-        return MessageStatistics(
-            admitted: counts.admitted,
-            refused: counts.refused,
-            undelivered: counts.undelivered,
-            malformed: counts.malformed,
-            unclaimed: counts.drops.unclaimed,
-            undecodable: counts.drops.undecodable,
-            overrun: counts.drops.overrun,
-            bufferedBytes: counts.bufferedBytes
-        )
+extension MessageStatistics {
+    init(_ counts: MessagingStatistics) {
+        admitted = counts.admitted
+        refused = counts.refused
+        undelivered = counts.undelivered
+        malformed = counts.malformed
+        unclaimed = counts.drops.unclaimed
+        undecodable = counts.drops.undecodable
+        overrun = counts.drops.overrun
+        bufferedBytes = counts.bufferedBytes
     }
 }

@@ -23,12 +23,8 @@ package final class MessengerChannel: Sendable {
         self.session = session
         self.channel = channel
         state = Mutex(State(sink: FailureSink(log)))
-        queue = await session.node.withHub(of: session.key) { hub, _ in
-            hub.queue(channel, renewing: true)
-        }
+        queue = await session.handle.read { $0.inbox.queue(channel, renewing: true) }
     }
-
-    private var membership: MembershipID { session.key.membership }
 
     package var failures: MailboxSequence<MessengerError> { log.broadcast.subscribe() }
 
@@ -71,11 +67,11 @@ package final class MessengerChannel: Sendable {
         let message: OutboundMessage = message(payload, topic, recipients)
         let isJoined: Bool = state.withLock { $0.early == nil && $0.sink != nil }
         if channel.lane == .fast, isJoined,
-            session.node.sends.postInAdvance(message, in: membership)
+            session.node.sends.postInAdvance(message, in: session.handle.key)
         {
             return
         }
-        try await session.node.send(message, in: membership, until: .continued, through: post)
+        try await session.handle.send(message, until: .continued, through: post)
     }
 
     /// Sends, and calls `completion` when the outcome is known for every recipient.
@@ -88,7 +84,7 @@ package final class MessengerChannel: Sendable {
         post(
             Submission(
                 message: message(payload, topic, recipients),
-                membership: membership,
+                stay: session.handle.key.stay,
                 completions: [completion]
             )
         )

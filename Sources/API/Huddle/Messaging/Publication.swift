@@ -1,6 +1,4 @@
-import MeshEngine
 import MeshMessaging
-import MeshNet
 import MeshSession
 import MeshTransport
 package import MeshWire
@@ -63,7 +61,7 @@ package struct Publication: Sendable {
         (self.payloads, self.channel) = (payloads, channel)
     }
 
-    /// Sends the messages behind all earlier ones, and returns a number for ``withdraw(_:on:)``.
+    /// Sends the messages behind all earlier ones, and returns a number for ``PublicationService/withdraw(_:)``.
     ///
     /// `handler` is called on the node's thread, and last with `finished` or `refused`.
     package func send(
@@ -71,154 +69,48 @@ package struct Publication: Sendable {
         on node: isolated Node,
         handler: @escaping @Sendable (Event) -> Void
     ) -> UInt64 {
-        let request: RequestID = node.takeRequest()
-        guard session.isJoined else {
-            node.loop.execute { handler(.refused(.sessionInvalidated)) }
-            return request
-        }
-        let audience: Audience = Audience(of: self, in: session, on: node)
+        session.handle.stay.resolve(on: node).publisher.send(self, in: session.id, handler: handler)
+    }
+
+    func message(in session: SessionID, to participants: [ParticipantID]) -> OutboundMessage {
         var message: OutboundMessage = OutboundMessage(
-            session: session.id,
+            session: session,
             channel: Channel(channel, lane: mode.lane),
             payloads: PayloadList(payloads),
-            recipients: .only(audience.participants.map(\.participantID).sorted()),
+            recipients: .only(participants),
             flags: [needsReader ? .needsReader : .plain, waitsUntilRead ? .receipt : .awaited],
             expires: expires
         )
-        (message.key, message.latest) = (key, isLatest)
+        message.key = key
+        message.latest = isLatest
         assert(call == 0 || needsReader)
         message.topic = call
-        // The handler runs as a job of its own, so that it may call the node.
-        let waiter: RequestTable.Waiter = .handler { [weak node, loop = node.loop] event in
-            loop.execute { [weak node] in
-                let result: Event? = node?.assumeIsolated { audience.describe(event, on: $0) }
-                if let result { handler(result) }
-            }
-        }
-        node.driver.addWaiter(waiter, for: request)
-        node.handle(.messaging(.send(request, message)))
-        return request
-    }
-
-    /// Gives up a publication for the recipients that have not answered.
-    package static func withdraw(_ number: UInt64, on node: isolated Node) {
-        node.handle(.messaging(.cancel(number)))
+        return message
     }
 }
 
-/// The recipients of a publication at the time when it was sent.
-private struct Audience: Sendable {
-    let participants: [Participant]
-    /// The outcomes for the nodes outside the session that were chosen, or that may be in it while out of reach.
-    private let outsiders: [Publication.Receipt]
-    private let messageCount: Int
-
-    init(of publication: Publication, in session: Session, on node: isolated Node) {
-        let chosen: [NodeID]? = publication.recipients
-        let all: [Participant] = node.participants(of: session.key)
-        // A node that has restarted may still be listed with its former process.
-        let others: [Participant] = all.filter { participant in
-            participant.node != node.id && chosen?.contains(participant.node) != false
-                && (participant.isPresent
-                    || !all.contains { $0.node == participant.node && $0.isPresent })
-        }
-        (participants, messageCount) = (others, publication.payloads.count)
-        let gone: [NodeID] = publication.formerMembers.filter { id in
-            !node.members.contains { $0.node == id }
-        }
-        // Every member belongs in the shared session, so one that is not there yet is named too.
-        let isIncomplete: Bool =
-            session.id == .shared && all.count(where: \.isPresent) < node.viewSize
-        let late: [NodeID] =
-            isIncomplete ? node.members.filter { $0.isPresent && !$0.isLocal }.map(\.node) : []
-        let absent: [NodeID] = chosen == nil ? node.absentMembers + gone + late : []
-        outsiders = Set(chosen ?? absent).sorted().filter { id in !others.contains { $0.node == id }
-        }
-        .map { id in
-            let isPresent: Bool = node.members.contains { $0.node == id && $0.isPresent }
-            return Publication.Receipt(
-                node: id,
-                name: node.name(of: id),
-                outcome: isPresent ? .noSubscriber : .failed,
-                count: 0
-            )
-        }
-    }
-
-    func describe(_ event: MessagingEvent?, on node: isolated Node) -> Publication.Event? {
-        switch event {
-        case .accepted: return .accepted
-        case .continued(let request):
-            return node.driver.engine.messaging.report(of: request).map {
-                .answered(receipts($0))
-            }
-        case .finished(_, let report):
-            for case .tooLarge(let size, let limit)? in [report.refusal]
-                + report.failures.map(\.reason)
-            {
-                return .refused(.tooLarge(size: size, limit: limit))
-            }
-            return report.refusal == nil
-                ? .finished(receipts(report)) : .refused(.sessionInvalidated)
-        case nil: return .refused(.sessionInvalidated)
-        default: return nil
-        }
-    }
-
-    private func receipts(_ report: SendReport) -> [Publication.Receipt] {
-        participants.map { participant in
-            let id: ParticipantID = participant.participantID
-            let failure: SendReport.Failure? = report.failures.first { $0.participant == id }
-            let outcome: Publication.Receipt.Outcome =
-                if let failure {
-                    failure.reason == .unread ? .noSubscriber : .failed
-                } else {
-                    report.delivered.contains(id) ? .received : .pending
-                }
-            return Publication.Receipt(
-                node: participant.node,
-                name: participant.name,
-                outcome: outcome,
-                count: failure?.confirmed ?? (outcome == .received ? messageCount : 0)
-            )
-        }
-            + outsiders
-    }
-}
-
+// For a daemon's services, which share the node's thread and must not suspend.
 extension Session {
-    /// Whether this node is a participant, without waiting for its thread.
-    package var isJoined: Bool { node.sends.isOpen(key) }
-}
+    /// Whether this node is a participant; any thread may ask.
+    package var isJoined: Bool { node.sends.isOpen(handle.key) }
 
-extension Node {
-    /// The channels on which a member's slow reader keeps this node's senders waiting.
-    package var slowReaders: [(node: NodeID, channel: String)] {
-        driver.engine.messaging.slowReaders
-    }
-
-    /// Whether a member takes part in a session, and is not away.
-    package func isPresent(_ member: NodeID, in session: Session) -> Bool {
-        state(of: session.key)?.participants.contains {
+    /// Returns whether a member takes part in the session, and is not away.
+    package func isPresent(_ member: NodeID, on node: isolated Node) -> Bool {
+        context(on: node).state?.participants.contains {
             $0.process.nodeID == member && $0.isPresent
         } == true
     }
 
-    /// This process's participant in a session.
-    package func ownParticipant(in session: Session) -> Participant? {
-        localParticipant(of: session.key)
+    package func localParticipant(on node: isolated Node) -> Participant? {
+        context(on: node).localParticipant
     }
 
-    /// The participants of a session on other nodes.
-    package func others(in session: Session) -> [Participant] {
-        participants(of: session.key).filter { $0.node != id }
+    /// Returns the participants on other nodes.
+    package func others(on node: isolated Node) -> [Participant] {
+        context(on: node).participants.filter { $0.node != node.id }
     }
 
-    /// The members that are out of reach and have no other process that is present.
-    fileprivate var absentMembers: [NodeID] {
-        let all: [Member] = members
-        return all.filter { member in
-            !member.isLocal && !all.contains { $0.node == member.node && $0.isPresent }
-        }.map(\.node)
+    private func context(on node: isolated Node) -> SessionContext {
+        handle.stay.resolve(on: node).hubs[id].context
     }
 }

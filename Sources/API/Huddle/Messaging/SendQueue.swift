@@ -4,6 +4,12 @@ import MeshTransport
 import MeshWire
 import Synchronization
 
+/// Names a session within one stay of a node in a room, so that a handle cannot send into a later room.
+struct SendKey: Hashable, Sendable {
+    let session: SessionID
+    let stay: UInt64
+}
+
 /// A send on its way from the application to the engine.
 struct Submission: Sendable {
     typealias Completion = @MainActor (MessengerError?) -> Void
@@ -29,18 +35,18 @@ struct Submission: Sendable {
     }
 
     var message: OutboundMessage
-    let membership: MembershipID
+    let stay: UInt64
     var task: WaitingTask?
     /// Either empty, or one handler for each payload.
     var completions: [Completion] = []
-    /// Where failures go if nobody is waiting; `nil` selects the session's.
+    /// Where failures go if nobody is waiting; the queue replaces `nil` with the session's.
     var failures: FailureSink?
     /// The allowance that a send without a task or handlers uses until it is accepted.
     var advance: Int = 0
     /// The space that a posted message takes in its channel's queue until it is accepted.
     var reservation: Int = 0
 
-    var session: SessionKey { SessionKey(id: message.session, membership: membership) }
+    var session: SendKey { SendKey(session: message.session, stay: stay) }
 
     /// Appends the payloads of a send that no task awaits, if both can be one request.
     fileprivate mutating func merge(_ other: OutboundMessage, hasCompletion: Bool) -> Bool {
@@ -68,15 +74,22 @@ final class SendQueue: Sendable {
     private struct State: ~Copyable {
         var queued: Handover = Handover()
         /// The sessions with a local participant.
-        var open: [SessionKey] = []
+        var open: [SendKey] = []
+        /// Where the failures of each of those go.
+        var sinks: [FailureSink] = []
         var advance: Int = 0
         /// Whether a send has bypassed the queue since the node last emptied it.
         var wasBypassed: Bool = false
         var reservations: [PostedChannel: Int] = [:]
+
+        /// Returns `nil` unless the session is open.
+        func sink(of session: SendKey) -> FailureSink? {
+            open.firstIndex(of: session).map { sinks[$0] }
+        }
     }
 
     private struct PostedChannel: Hashable {
-        let session: SessionKey
+        let session: SendKey
         let channel: Channel
     }
 
@@ -103,13 +116,15 @@ final class SendQueue: Sendable {
     /// Queues a send that somebody is waiting for, or fails it if there is no local participant.
     func post(_ submission: Submission) {
         let isQueued: Bool = enqueue(bytes: submission.message.payloads.byteCount) { state in
-            guard state.open.contains(submission.session) else { return false }
+            guard let sink = state.sink(of: submission.session) else { return false }
             let last: Int = state.queued.submissions.count - 1
             if last >= 0, submission.task == nil,
                 state.queued.submissions[last].merge(submission.message, hasCompletion: true)
             {
                 state.queued.submissions[last].completions += submission.completions
             } else {
+                var submission: Submission = submission
+                submission.failures = submission.failures ?? sink
                 state.queued.submissions.append(submission)
             }
             return true
@@ -120,9 +135,8 @@ final class SendQueue: Sendable {
     }
 
     /// Queues a send that nobody waits for; returns `false` if the sender must wait instead.
-    func postInAdvance(_ message: OutboundMessage, in membership: MembershipID) -> Bool {
+    func postInAdvance(_ message: OutboundMessage, in session: SendKey) -> Bool {
         let size: (Int, Int) = (message.payloads.byteCount, message.payloads.count)
-        let session = SessionKey(id: message.session, membership: membership)
         return !message.mayBeRejected
             && postInAdvance(size, on: message.channel.lane, in: session) { message }
     }
@@ -132,7 +146,7 @@ final class SendQueue: Sendable {
     func postInAdvance(
         _ size: (bytes: Int, messages: Int),
         on lane: Lane,
-        in session: SessionKey,
+        in session: SendKey,
         _ message: () -> OutboundMessage
     ) -> Bool {
         // The fast lane drops what it cannot send at once: its allowance is 1,024 messages in 256 batches.
@@ -140,7 +154,7 @@ final class SendQueue: Sendable {
             lane == .fast ? (12, 2048, 6144) : (1, Self.reliableCost, 0)
         let cost: Int = perByte * size.bytes + perMessage * size.messages
         return enqueue(bytes: size.bytes) { state in
-            guard state.open.contains(session),
+            guard let index = state.open.firstIndex(of: session),
                 state.advance + cost <= Self.allowance
             else {
                 return false
@@ -152,7 +166,8 @@ final class SendQueue: Sendable {
                 state.queued.submissions.append(
                     Submission(
                         message: message(),
-                        membership: session.membership,
+                        stay: session.stay,
+                        failures: state.sinks[index],
                         advance: cost + perBatch
                     )
                 )
@@ -168,14 +183,14 @@ final class SendQueue: Sendable {
     /// Returns the allowance for a reliable send that the node's own thread may pass straight to the engine.
     ///
     /// Only the first send of a turn may, because the queue merges the following ones.
-    func bypass(bytes: Int, in session: SessionKey) -> Int? {
+    func bypass(bytes: Int, in session: SendKey) -> (allowance: Int, failures: FailureSink)? {
         let cost: Int = bytes + Self.reliableCost
         return state.withLock { state in
             guard !state.wasBypassed, state.queued.submissions.isEmpty,
-                state.advance + cost <= Self.allowance, state.open.contains(session)
+                state.advance + cost <= Self.allowance, let sink = state.sink(of: session)
             else { return nil }
             (state.advance, state.wasBypassed) = (state.advance + cost, true)
-            return cost
+            return (cost, sink)
         }
     }
 
@@ -197,14 +212,15 @@ final class SendQueue: Sendable {
     /// Queues a send for a caller that cannot wait.
     ///
     /// Each channel has its own limit, so that a slow reader of one does not affect the others.
-    func post(_ message: OutboundMessage, in membership: MembershipID) throws(PostError) {
-        var submission: Submission = Submission(message: message, membership: membership)
+    func post(_ message: OutboundMessage, in session: SendKey) throws(PostError) {
+        var submission: Submission = Submission(message: message, stay: session.stay)
         submission.reservation = message.payloads.byteCount + 256 * message.payloads.count
         let channel = PostedChannel(session: submission.session, channel: message.channel)
         var error: PostError?
         _ = enqueue(bytes: message.payloads.byteCount) { state in
             let used: Int = state.reservations[channel] ?? 0
-            if !state.open.contains(submission.session) {
+            submission.failures = state.sink(of: session)
+            if submission.failures == nil {
                 error = .rejected(.sessionInvalidated)
             } else if used > 0, used + submission.reservation > Self.postLimit {
                 error = .queueFull
@@ -229,15 +245,25 @@ final class SendQueue: Sendable {
         }
     }
 
-    func isOpen(_ session: SessionKey) -> Bool { state.withLock { $0.open.contains(session) } }
+    func isOpen(_ session: SendKey) -> Bool { state.withLock { $0.open.contains(session) } }
 
-    func open(_ session: SessionKey) {
-        state.withLock { if !$0.open.contains(session) { $0.open.append(session) } }
+    func open(_ session: SendKey, failures: FailureSink) {
+        state.withLock { state in
+            guard !state.open.contains(session) else { return }
+            state.open.append(session)
+            state.sinks.append(failures)
+        }
     }
 
     /// Rejects further sends in one session, or in all.
     func close(_ session: SessionID? = nil) {
-        state.withLock { $0.open.removeAll { session == nil || $0.id == session } }
+        state.withLock { state in
+            for index in state.open.indices.reversed()
+            where session == nil || state.open[index].session == session {
+                state.open.remove(at: index)
+                state.sinks.remove(at: index)
+            }
+        }
     }
 
     /// Runs `append`, and has the node take the submission if it is the first.

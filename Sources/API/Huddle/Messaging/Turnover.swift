@@ -35,6 +35,6 @@ package struct Turnover: Sendable {
 extension Session {
     /// The arrivals and departures from now on, in the order of the room's log.
     package func turnover() async -> MailboxSequence<Turnover> {
-        await node.withHub(of: key) { hub, _ in hub.observers.turnover.subscribe() }
+        await handle.read { $0.participants.subscribeToTurnover() }
     }
 }

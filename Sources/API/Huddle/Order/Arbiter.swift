@@ -13,8 +13,7 @@ import MeshWire
 /// answer counts only if there is none yet: of each move there is one answer at most, also when the
 /// lead crashes or comes back.
 public struct Arbiter: Sendable {
-    let session: SessionKey
-    let node: Node
+    let session: SessionHandle
 
     /// The most bytes of a move and of a result, 16 KiB.
     public static let moveLimit = SessionLog.entryLimit
@@ -22,12 +21,7 @@ public struct Arbiter: Sendable {
     public static let reasonLimit = SessionLimits.noteBytes
     /// Who decides now; `nil` in a session without a lead, or if this node knows no such session.
     public var participant: Participant? {
-        get async {
-            guard let state = await node.state(of: session),
-                let arbiter = state.arbiter.flatMap(state.participant)
-            else { return nil }
-            return await node.participant(arbiter)
-        }
+        get async { await session.read(\.moves.arbiter) }
     }
 
     /// Registers how this program decides moves while it is the one to decide.
@@ -43,10 +37,7 @@ public struct Arbiter: Sendable {
     /// - Parameter body: Answers a move; it replaces the one before, and `nil` ends that. Without one moves
     ///   wait for it.
     public func decide(_ body: (@Sendable (Move) async -> MoveDecision)?) async {
-        await node.withHub(of: session) { hub, node in
-            hub.participation.decider = body
-            Self.decideNext(in: session, on: node)
-        }
+        await session.read { $0.moves.setDecider(body) }
     }
 
     /// Proposes a move, and returns the entry that accepts it.
@@ -67,89 +58,10 @@ public struct Arbiter: Sendable {
         guard move.count <= Self.moveLimit else {
             throw .tooLarge(size: move.count, limit: Self.moveLimit)
         }
-        return try await propose(move, within: timeout, on: node)
-    }
-
-    private func propose(
-        _ move: [UInt8],
-        within timeout: Duration,
-        on node: isolated Node
-    ) async throws(ArbiterError) -> LogEntry {
-        guard node.isCurrent(session.membership) else {
-            throw .failed(node.isStopped ? .stopped : .notJoined)
-        }
-        let request: RequestID = node.takeRequest()
-        let own: SessionHub.Participation = node.registry[session].participation
-        own.proposingTasks[request] = TaskID.current
-        defer { own.proposingTasks[request] = nil }
-        let event: Event? = await node.perform(as: request, within: timeout) {
-            .messaging(.propose($0, session.id, move))
-        }
-        guard case .messaging(.moveAnswered(_, let result)) = event else {
-            node.handle(.messaging(.cancel(request)))
-            throw node.isStopped ? .failed(.stopped) : Task.isCancelled ? .cancelled : .timedOut
-        }
-        switch result {
-        case .success(let record): return LogEntry(record)
-        case .failure(.refused(let note)):
-            throw .refused(SafeText.clean(note, toBytes: Self.reasonLimit))
-        case .failure(.noArbiter): throw .noArbiter
-        case .failure(.timedOut): throw .timedOut
-        case .failure(.notJoined): throw .failed(.notJoined)
-        case .failure(.ended): throw .failed(.participationEnded)
-        case .failure(.tooManyPending(let limit)):
-            throw .failed(HuddleError(.tooFast, "too many pending moves: the limit is \(limit)"))
+        return try await session.perform { hub throws(ArbiterError) in
+            try await hub.moves.propose(move, within: timeout)
         }
     }
-
-    /// Runs the application's closure for the pending move, once its log readers have caught up.
-    static func decideNext(in session: SessionKey, on node: isolated Node) {
-        let own: SessionHub.Participation = node.registry[session].participation
-        let retry: @Sendable () -> Void = { [weak weakNode = node as Node] in
-            if let weakNode { Task { await decideNext(in: session, on: weakNode) } }
-        }
-        guard !own.isDeciding, let decider = own.decider else { return }
-        // A reader that waits for its own proposal cannot catch up before that is decided.
-        let all: [Mailbox<LogChange>] = own.log.subscribers
-        let readers: [Mailbox<LogChange>] = all.filter { reader in
-            !own.proposingTasks.values.contains { reader.isBusy(in: $0) }
-        }
-        let isLocalFirst: Bool = readers.count < all.count
-        guard
-            let proposal = node.driver.engine.messaging.pendingMove(
-                in: session.id,
-                preferringLocal: isLocalFirst
-            ),
-            readers.allSatisfy({ $0.isDrained(otherwise: retry) })
-        else { return }
-        own.isDeciding = true
-        let seen: LogMark = node.registry[session].logHead
-        let move = Move(from: node.participant(proposal.sender), payload: proposal.payload)
-        Task {
-            let decision: MoveDecision = await run(decider, on: move)
-            guard node.isCurrent(session.membership) else { return }
-            let request: RequestID = node.takeRequest()
-            node.registry[session].participation.isDeciding = false
-            node.handle(
-                .messaging(
-                    .decide(
-                        request,
-                        session.id,
-                        proposal.move,
-                        decision.command(for: proposal.move, number: request),
-                        seen: seen
-                    )
-                )
-            )
-        }
-    }
-
-    /// Keeps the application's closure off the node's thread.
-    @concurrent
-    private static func run(
-        _ decider: @Sendable (Move) async -> MoveDecision,
-        on move: Move
-    ) async -> MoveDecision { await decider(move) }
 }
 
 /// A move that waits for an answer.
@@ -204,11 +116,11 @@ extension ArbiterError: CustomStringConvertible {
 
 extension Session {
     /// The lead of the session, who decides moves.
-    public var arbiter: Arbiter { Arbiter(session: key, node: node) }
+    public var arbiter: Arbiter { Arbiter(session: handle) }
 }
 
 extension MoveDecision {
-    fileprivate func command(for move: MoveID, number: UInt64) -> RoomCommand {
+    func command(for move: MoveID, number: UInt64) -> RoomCommand {
         switch self {
         case .accept(let result) where result.count > Arbiter.moveLimit:
             .refuseMove(

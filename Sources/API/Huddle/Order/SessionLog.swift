@@ -11,8 +11,7 @@ public import MeshWire
 /// Only the primary side of a partition appends, unless an entry is mergeable. Once the sides meet, the sequence of
 /// the one that wins stays, and the others hear that what they had since is rolled back.
 public struct SessionLog: Sendable {
-    let session: SessionKey
-    let node: Node
+    let session: SessionHandle
 
     /// The most bytes of an entry, 16 KiB.
     public static let entryLimit = Limits.valueBytes
@@ -35,56 +34,14 @@ public struct SessionLog: Sendable {
         _ payload: [UInt8],
         mergeable: Bool = false
     ) async throws(HuddleError) -> LogEntry {
-        try await append(payload, mergeable: mergeable, on: node)
-    }
-
-    private func append(
-        _ payload: [UInt8],
-        mergeable: Bool,
-        on node: isolated Node
-    ) async throws(HuddleError) -> LogEntry {
-        if session.id == .shared { await node.waitForSharedSession() }
-        guard !node.isStopped, !Task.isCancelled else { throw node.abandoned }
-        let hub: SessionHub = node.registry[session]
-        guard let local = hub.participation.local else { throw .notJoined }
-        guard node.state(of: session)?.log.machine == nil else {
-            throw HuddleError(
-                .refused,
-                "the session's log belongs to its state machine",
-                hint: "use another session"
-            )
-        }
-        let id = LogEntry.ID(author: local.participantID, number: node.takeRequest())
-        let command: RoomCommand = .append(LogDraft(number: id.number, payload: payload))
-        do { try command.validate() } catch { throw HuddleError(error) }
-        guard hub.participation.pendingEntries.count < Self.pendingLimit else {
-            throw HuddleError(
-                .tooFast,
-                "too many pending log entries: the limit is \(Self.pendingLimit)",
-                hint: "wait for pending appends to complete before appending more"
-            )
-        }
-        hub.participation.pendingEntries.append((id, payload))
-        hub.participation.log.send(.pending(id, payload: payload))
-        do throws(HuddleError) {
-            let result: CommandResult = try await node.write(
-                command,
-                in: session,
-                isFinal: mergeable ? false : nil
-            ).result
-            guard case .appended(let index, _) = result else {
-                throw HuddleError(.refused, "unexpected response from the room: \(result)")
-            }
-            return LogEntry(id: id, index: index, payload: payload, mover: nil)
-        } catch {
-            if !error.mayTakeEffect { hub.rollBack([id]) }
-            throw error
+        try await session.perform { hub throws(HuddleError) in
+            try await hub.log.append(payload, mergeable: mergeable)
         }
     }
 
     /// The newest entries, as this node knows them, oldest first.
     public var entries: [LogEntry] {
-        get async { await node.state(of: session)?.log.entries.map(LogEntry.init) ?? [] }
+        get async { await session.read(\.log.entries) }
     }
 
     /// The entries that are kept, then what changes, in the order of the sequence.
@@ -95,14 +52,7 @@ public struct SessionLog: Sendable {
     /// The sequence ends with this node's part in the session. It also ends if a merge may have rolled back entries that
     /// are no longer kept; ``Arbiter/decide(_:)`` must then be called again. After a gap or an end, fetch the state again.
     public func changes() async -> MailboxSequence<LogChange> {
-        await node.withHub(of: session) { hub, node in
-            let confirmed: [LogChange] =
-                node.state(of: session)?.log.entries.map { .confirmed(LogEntry($0)) } ?? []
-            let pending: [LogChange] = hub.participation.pendingEntries.map {
-                .pending($0, payload: $1)
-            }
-            return hub.participation.log.subscribe(startingWith: confirmed + pending)
-        }
+        await session.read { $0.log.subscribe() }
     }
 }
 
@@ -139,7 +89,7 @@ public enum LogChange: Hashable, Sendable {
 
 extension Session {
     /// The sequence that all participants share.
-    public var log: SessionLog { SessionLog(session: key, node: node) }
+    public var log: SessionLog { SessionLog(session: handle) }
 }
 
 extension LogEntry {

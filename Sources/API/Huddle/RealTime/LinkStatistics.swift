@@ -31,14 +31,22 @@ extension Room {
     ///
     /// An idle link is probed rarely, unless this is read at least every 3 s.
     public var links: [LinkStatistics] {
-        get async { await node.read(in: membership) { $0.linkStatistics } ?? [] }
+        get async {
+            await node.read { [stay] components in
+                guard components.stay.context.number == stay.number, !components.stay.context.isOver
+                else { return [] }
+                return LinkStatistics.list(
+                    components.network.inspectLinks(),
+                    of: components.stay.members.all
+                )
+            }
+        }
     }
 }
 
-extension Node {
-    fileprivate var linkStatistics: [LinkStatistics] {
-        let status: EngineStatus = inspectLinks()
-        return members.filter { !$0.isLocal }.map { member in
+extension LinkStatistics {
+    fileprivate static func list(_ status: EngineStatus, of members: [Member]) -> [LinkStatistics] {
+        members.filter { !$0.isLocal }.map { member in
             let link: LinkStatus? = status.links.first { $0.process.nodeID == member.node }
             let helper: NodeID? = status.relays.first { $0.process.nodeID == member.node }?.helper
                 .nodeID

@@ -1,9 +1,5 @@
-import MeshEngine
-import MeshMessaging
-import MeshNet
 import MeshPlayback
 import MeshWire
-import Synchronization
 
 /// A clock that shows the same time on all connected members of a room.
 ///
@@ -20,15 +16,14 @@ public struct RoomClock: Sendable {
         public let generation: UInt32
     }
 
-    fileprivate let node: Node
-    fileprivate let membership: MembershipID
+    fileprivate let stay: StayHandle
 
     /// Reads the clock without suspending, from any thread.
     ///
     /// It is `nil` from an election until the new leader has answered, and after leaving the room.
     public var now: Reading? {
-        guard let map = node.clockMap(in: membership) else { return nil }
-        let instant: Instant = node.instant
+        guard let map = stay.clock.map else { return nil }
+        let instant: Instant = stay.node.instant
         // Only the leader has no uncertainty; other clocks may drift by 100 ppm since their last sample.
         let drift: Duration = map.uncertainty == .zero ? .zero : (instant - map.origin) / 10_000
         return Reading(
@@ -44,29 +39,7 @@ extension Room {
     ///
     /// The first call takes about 200 ms. Throws `timedOut` if the leader does not answer.
     public func clock() async throws(HuddleError) -> RoomClock {
-        try await node.act(in: membership) { node throws(HuddleError) in
-            node.handle(.synchronizeClock)
-            _ = try await node.waitForClock(in: membership)
-            return RoomClock(node: node, membership: membership)
-        }
-    }
-}
-
-extension Node {
-    /// The shared clock relative to this node's, while it is known and the membership lasts.
-    nonisolated func clockMap(in membership: MembershipID) -> ClockMap? {
-        let map: ClockMap? = observers.sharedClock
-        return membership == self.membership ? map : nil
-    }
-
-    func waitForClock(in membership: MembershipID) async throws(HuddleError) -> ClockMap {
-        let deadline: Instant = instant + .seconds(5) + driver.engine.messaging.roundTrip * 4
-        while instant < deadline {
-            try require(membership)
-            if let map = clockMap(in: membership) { return map }
-            guard !Task.isCancelled else { throw .cancelled }
-            await loop.sleep(for: .milliseconds(50))
-        }
-        throw .unresponsive("cannot synchronize the clock: the room's leader is not responding")
+        try await stay.perform { stay throws(HuddleError) in try await stay.clock.synchronize() }
+        return RoomClock(stay: stay)
     }
 }

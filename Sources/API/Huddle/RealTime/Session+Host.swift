@@ -1,7 +1,3 @@
-import MeshEngine
-import MeshSession
-import MeshWire
-
 /// Says who a session's host is from now on.
 public struct HostChange: Hashable, Sendable {
     /// The host; `nil` while the session has none.
@@ -16,35 +12,13 @@ extension Session {
     /// It is the ``lead``, or the longest-present participant while the lead is away, so a crashed
     /// host is replaced within the room's failover time. Each side of a partition has its own host.
     public var host: Participant? {
-        get async { await node.host(of: key).host }
+        get async { await handle.read(\.host.current.host) }
     }
 
     /// Returns the present ``host``, and then each change, until the session ends.
     ///
     /// A reader more than 64 changes behind loses the oldest.
     public func hostChanges() async -> MailboxSequence<HostChange> {
-        await node.withHub(of: key) { hub, node in
-            let current: HostChange = node.host(of: hub.key)
-            hub.observers.lastHost = current
-            return hub.observers.hosts.subscribe(startingWith: hub.end == nil ? [current] : [])
-        }
-    }
-}
-
-extension Node {
-    fileprivate func host(of session: SessionKey) -> HostChange {
-        guard stay.view?.isRecovering != true, let state = state(of: session),
-            let host = state.arbiter.flatMap(state.participant)
-        else { return HostChange(host: nil, isLocal: false) }
-        return HostChange(host: participant(host), isLocal: host.process == driver.engine.process)
-    }
-
-    /// Tells the subscribers of each session whose host has changed.
-    func publishHosts() {
-        for hub in registry.hubs where hub.observers.lastHost != nil {
-            let current: HostChange = host(of: hub.key)
-            guard exchange(&hub.observers.lastHost, with: current) != current else { continue }
-            hub.observers.hosts.send(current)
-        }
+        await handle.read { $0.host.subscribe() }
     }
 }

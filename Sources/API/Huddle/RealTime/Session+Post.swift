@@ -61,6 +61,6 @@ extension Session {
         message.recipients = recipients.inner
         message.key = mode == .reliable ? 0 : key
         guard message.key <= OutboundMessage.keyLimit else { throw .rejected(.keyTooLarge) }
-        try node.sends.post(message, in: self.key.membership)
+        try node.sends.post(message, in: handle.key)
     }
 }

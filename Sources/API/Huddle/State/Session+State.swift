@@ -1,8 +1,3 @@
-import MeshSession
-import MeshMessaging
-import MeshEngine
-import MeshWire
-
 extension Session {
     /// Hands the state to participants that ask for it while this node's has the lead, or is the present one
     /// that joined first while the lead is away.
@@ -16,7 +11,7 @@ extension Session {
     /// - Parameter body: Makes the state, at most ``SharedState/byteLimit`` bytes; it replaces the one
     ///   before, and `nil` ends that.
     public func provideState(_ body: (@Sendable () async -> [UInt8])?) async {
-        await node.withHub(of: key) { hub, _ in hub.participation.provider = body }
+        await handle.read { $0.state.setProvider(body) }
     }
 
     /// Asks the participant that has the lead, or stands in for it, for the session's state.
@@ -31,49 +26,6 @@ extension Session {
     /// - Throws: `notJoined` if this node is no participant; `refused` if a request of it is under way;
     ///   `tooFast` beyond 16 requests and one more a second; `noSession` if the participation ends meanwhile; `timedOut`, `suspended` if the room takes no request.
     public func state() async throws(HuddleError) -> SharedState {
-        try await state(on: node)
-    }
-
-    private func state(on node: isolated Node) async throws(HuddleError) -> SharedState {
-        guard node.isCurrent(key.membership) else { throw node.isStopped ? .stopped : .notJoined }
-        try node.stay.stateLimiter.admit("state requests", now: node.instant)
-        let requester: ParticipantID =
-            node.registry[key].participation.local?.participantID ?? .zero
-        let request: RequestID = node.takeRequest()
-        let event: Event? = await node.perform(as: request) {
-            .messaging(.requestState($0, id, requester))
-        }
-        guard case .messaging(.state(_, let result)) = event else {
-            node.handle(.messaging(.cancel(request)))
-            if let event { _ = try node.committed(event) }
-            throw node.abandoned
-        }
-        switch result {
-        case .success(let answer):
-            return SharedState(
-                content: SharedState.Content(answer.content),
-                from: answer.provider.map { node.participant($0) },
-                incomplete: answer.incomplete.map { node.participant($0) }.sorted()
-            )
-        case .failure(.notJoined): throw .notJoined
-        case .failure(.tooManyPending):
-            throw HuddleError(.refused, "a state request is already in progress")
-        case .failure(.timedOut): throw HuddleError(.timedOut, "the room did not respond in time")
-        case .failure: throw node.isStopped ? .stopped : .participationEnded
-        }
-    }
-}
-
-extension SharedState.Content {
-    fileprivate init(_ content: StateContent) {
-        self =
-            switch content {
-            case .bytes(let bytes): .bytes(bytes)
-            case .absent(.nobodyElse): .empty(.nobodyElse)
-            case .absent(.noProvider): .empty(.noProvider)
-            case .absent(.tooLate): .empty(.tooLate)
-            case .absent(.tooLarge): .empty(.tooLarge)
-            case .absent(.unanswered): .empty(.unanswered)
-            }
+        try await handle.perform { hub throws(HuddleError) in try await hub.state.request() }
     }
 }

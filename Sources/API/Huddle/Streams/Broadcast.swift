@@ -8,8 +8,8 @@ package final class Broadcast<Element: Sendable>: Sendable {
         var isFinished: Bool = false
     }
 
+    let capacity: Int
     private let state: Mutex<State> = Mutex(State())
-    private let capacity: Int
     private let keepsBacklog: Bool
 
     /// With `keepsBacklog`, events without a subscriber are kept for the next one.

@@ -1,4 +1,3 @@
-import MeshEngine
 import MeshSession
 package import MeshWire
 
@@ -13,16 +12,14 @@ package struct SessionListing: Sendable {
 
     /// Whether an import can start a session of this name; it takes 32 hexadecimal digits for an ID.
     package static func canRestore(as name: String) -> Bool {
-        (1...nameLimit).contains(name.utf8.count) && name != Node.sharedSessionName
+        (1...nameLimit).contains(name.utf8.count) && name != SessionID.sharedName
             && bytes(hexadecimal: name)?.count != SessionID.byteCount
     }
 }
 
-extension Node {
-    /// Returns the sessions that have values, oldest first, all from one state of the room.
-    package func sessionListings() throws(HuddleError) -> [SessionListing] {
-        guard room != nil else { throw .noRoom }
-        let all: [RoomSession] = driver.engine.room?.sessions ?? []
+extension SessionListing {
+    /// Returns the sessions that have values, oldest first.
+    static func listings(of all: [RoomSession]) -> [SessionListing] {
         let names: [String] = all.map { String($0.activity.identifier.trimmingPrefix("huddle.")) }
         return zip(all, names).filter { $0.0.values.count > 0 }
             .sorted { $0.0.startedAt < $1.0.startedAt }

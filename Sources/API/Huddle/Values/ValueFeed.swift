@@ -72,13 +72,13 @@ package final class ValueFeed: Sendable {
     /// Whether the reader is in the middle of a step that has changed many values.
     package var isInLargeStep: Bool { state.withLock { $0.current != nil } }
 
-    fileprivate var isAbandoned: Bool { signal.isAbandoned }
+    var isAbandoned: Bool { signal.isAbandoned }
 
     /// Returns the reader's end; call it once.
     func makeSequence() -> MailboxSequence<ValueChange> { MailboxSequence(source: Reader(self)) }
 
     /// `table` returns the session's values with this change, and possibly with later ones of the same turn.
-    fileprivate func send(_ key: String, _ value: StoredValue?, table: () -> ValueTable?) {
+    func send(_ key: String, _ value: StoredValue?, table: () -> ValueTable?) {
         guard key.utf8.starts(with: prefix.utf8) else { return }
         let change: ValueChange = ValueChange(key: key, value: value.flatMap(Value.init))
         state.withLock { state in
@@ -105,7 +105,7 @@ package final class ValueFeed: Sendable {
     }
 
     /// Joins a replacement with one that still waits, so that a stalled reader keeps few tables alive.
-    fileprivate func replace(_ old: ValueTable, with new: ValueTable) {
+    func replace(_ old: ValueTable, with new: ValueTable) {
         state.withLock { state in
             state.replacement = (state.replacement?.old ?? old, new)
             state.later.removeAll()
@@ -113,7 +113,7 @@ package final class ValueFeed: Sendable {
         signal.send(true)
     }
 
-    fileprivate func finish() { signal.finish() }
+    func finish() { signal.finish() }
 
     private func pop() -> ValueChange? {
         state.withLock { state in
@@ -133,27 +133,5 @@ package final class ValueFeed: Sendable {
                 swap(&state.earlier, &state.later)
             }
         }
-    }
-}
-
-/// The feeds of one session, which finish when this is released; confined to the node's thread.
-final class ValueFeeds {
-    private var feeds: [ValueFeed] = []
-
-    deinit { for feed in feeds { feed.finish() } }
-
-    func add(_ feed: ValueFeed) {
-        feeds.removeAll(where: \.isAbandoned)
-        feeds.append(feed)
-    }
-
-    func send(_ key: String, _ value: StoredValue?, table: () -> ValueTable?) {
-        feeds.removeAll(where: \.isAbandoned)
-        for feed in feeds { feed.send(key, value, table: table) }
-    }
-
-    func replace(_ old: ValueTable, with new: ValueTable) {
-        feeds.removeAll(where: \.isAbandoned)
-        for feed in feeds { feed.replace(old, with: new) }
     }
 }

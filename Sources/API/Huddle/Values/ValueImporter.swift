@@ -19,7 +19,11 @@ struct ValueImporter {
     /// Returns the import's revision, and the number of values that it has deleted.
     func run() async throws(ValueError) -> (revision: Revision, deleted: Int) {
         if isReplacing {
-            do { try await values.node.catchUp(isFinal: isFinal) } catch { throw .failed(error) }
+            do {
+                try await values.session.stay.run { stay throws(HuddleError) in
+                    try await stay.commands.catchUp(isFinal: isFinal)
+                }
+            } catch { throw .failed(error) }
         }
         let doomed: ValueTable = isReplacing ? await values.table ?? ValueTable() : ValueTable()
         let byteCount: Int = entries.reduce(0) {
@@ -44,7 +48,7 @@ struct ValueImporter {
     }
 
     private func stage(deleting doomed: ValueTable) async throws(ValueError) -> (Revision, Int) {
-        let number: UInt64 = values.node.takeRequest()
+        let number: UInt64 = values.session.node.sends.takeRequest()
         var deleted: Int = doomed.count - doomed.totals.ephemeralCount
         var partCount: UInt32 = 0
         _ = try await values.write(
@@ -78,7 +82,9 @@ struct ValueImporter {
             Task { [values, isFinal] in
                 let cancel: RoomCommand = .importValues(number, .cancel)
                 let terms: WriteTerms = WriteTerms(isFinal: isFinal)
-                _ = try? await values.node.submit(cancel, session: values.session, terms: terms)
+                _ = try? await values.session.perform {
+                    try await $0.context.submit(cancel, terms: terms)
+                }
             }
             guard case .failed(let failure) = error else { throw error }
             let isCommit: Bool = if case .commit = step { true } else { false }

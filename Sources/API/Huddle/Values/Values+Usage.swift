@@ -1,4 +1,3 @@
-import MeshEngine
 import MeshSession
 package import MeshWire
 
@@ -48,20 +47,14 @@ package struct RoomUsage: Sendable {
     package let sessions: [(id: SessionID, activity: String?, usage: Values.Usage)]
 }
 
-extension Node {
-    package var usage: RoomUsage {
+extension RoomUsage {
+    init(_ all: [RoomSession]) {
         let limits: StateLimits = .standard
-        let sessions: [RoomSession] = driver.engine.room?.sessions ?? []
-        return RoomUsage(
-            byteCount: limits.usage(of: sessions),
-            byteLimit: limits.roomBytes,
-            emptySession: Values.Usage(nil),
-            sessions: sessions.filter { $0.values.count > 0 }.map {
-                (
-                    $0.id, $0.id == .shared ? nil : $0.activity.identifier,
-                    Values.Usage($0.values)
-                )
-            }
-        )
+        byteCount = limits.usage(of: all)
+        byteLimit = limits.roomBytes
+        emptySession = Values.Usage(nil)
+        sessions = all.filter { $0.values.count > 0 }.map {
+            ($0.id, $0.id == .shared ? nil : $0.activity.identifier, Values.Usage($0.values))
+        }
     }
 }

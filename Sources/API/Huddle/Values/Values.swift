@@ -7,8 +7,7 @@ import MeshWire
 /// A write is known to every member in the same order; late joiners read them all. Keys have 1 to 256
 /// bytes, and values at most 16 KiB. A session holds 100,000 keys and 32 MiB; see ``usage``.
 public struct Values: Sendable {
-    let session: SessionKey
-    let node: Node
+    let session: SessionHandle
 
     /// What must hold for a write to happen.
     public enum Expectation: Hashable, Sendable {
@@ -36,7 +35,7 @@ public struct Values: Sendable {
         try await write(Self.command(setting: key, to: value, if: expected), mergeable: mergeable)
     }
 
-    static func command(
+    private static func command(
         setting key: String,
         to value: [UInt8],
         if expected: Expectation
@@ -44,6 +43,29 @@ public struct Values: Sendable {
         expected == .anything
             ? .put(key: key, value: value)
             : .compareAndSet(key: key, expected: expected.inner, value: value)
+    }
+
+    /// Begins to set a value of the room's own session without a task, and returns whether it did.
+    ///
+    /// It does not if this node would have to join that session first. `completion` runs later, on the node's thread.
+    package static func beginWrite(
+        of key: String,
+        to value: [UInt8],
+        if expected: Expectation,
+        mergeable: Bool,
+        on node: isolated Node,
+        completion: @escaping @Sendable (Result<Revision, ValueError>) -> Void
+    ) -> Bool {
+        let stay: RoomStay = node.currentStay.resolve(on: node)
+        guard stay.sessions.isInShared else { return false }
+        let command: RoomCommand = command(setting: key, to: value, if: expected)
+        let service: ValueService = stay.hubs[.shared].values
+        return
+            (try? service.beginWrite(
+                command,
+                isFinal: mergeable ? false : nil,
+                completion: completion
+            )) != nil
     }
 
     /// Deletes a value if it is as `expected`; with `mergeable`, any side of a partition does.
@@ -62,7 +84,7 @@ public struct Values: Sendable {
         mergeable: Bool = false
     ) async throws(ValueError) -> (revision: Revision, deleted: Int) {
         // All parts must be of one kind, even if the policy changes meanwhile.
-        let isFinal: Bool = mergeable ? false : await node.writesAreFinal
+        let isFinal: Bool = mergeable ? false : await session.read(\.context.port.writesAreFinal)
         return try await ValueImporter(
             values: self,
             entries: entries,
@@ -98,7 +120,7 @@ public struct Values: Sendable {
     ///
     /// ``current(_:)`` asks the leader first, so it also sees what was just written elsewhere.
     public subscript(key: String) -> Value? {
-        get async { await node.state(of: session)?.values[key].flatMap(Value.init) }
+        get async { await table?[key].flatMap(Value.init) }
     }
 
     /// The value of a key, no older than this call (linearizable).
@@ -108,10 +130,8 @@ public struct Values: Sendable {
 
     /// The same before a write; a mergeable one needs only this side's latest value.
     package func current(_ key: String, mergeable: Bool) async throws(HuddleError) -> Value? {
-        try await node.act(in: session.membership) { node throws(HuddleError) in
-            try await node.catchUp(isFinal: mergeable ? false : nil)
-            try node.require(session.membership)
-            return node.state(of: session)?.values[key].flatMap(Value.init)
+        try await session.perform { hub throws(HuddleError) in
+            try await hub.values.current(key, isFinal: mergeable ? false : nil)
         }
     }
 
@@ -162,17 +182,13 @@ public struct Values: Sendable {
 
     /// With `replays`, the changes begin with the present values.
     package func watch(prefix: String, replays: Bool, initialLimit: Int = 0) async -> Watch {
-        await node.withHub(of: session) { [session] hub, node in
-            let table: ValueTable? = node.state(of: session)?.values
-            let feed: ValueFeed = ValueFeed(prefix: prefix, initial: replays ? table : nil)
-            hub.observers.values.add(feed)
-            let initial: ValueListing = ValueListing(table, prefix: prefix, limit: initialLimit)
-            return Watch(feed: feed, changes: feed.makeSequence(), initial: initial)
+        await session.read {
+            $0.values.watch(prefix: prefix, replays: replays, initialLimit: initialLimit)
         }
     }
 
     var table: ValueTable? {
-        get async { await node.state(of: session)?.values }
+        get async { await session.read(\.values.table) }
     }
 
     private func write(_ command: RoomCommand, mergeable: Bool) async throws(ValueError) -> Revision
@@ -182,7 +198,9 @@ public struct Values: Sendable {
 
     func write(_ command: RoomCommand, isFinal: Bool?) async throws(ValueError) -> Revision {
         do {
-            return Revision(try await node.write(command, in: session, isFinal: isFinal).position)
+            return try await session.perform { hub throws(HuddleError) in
+                try await hub.values.write(command, isFinal: isFinal)
+            }
         } catch {
             throw ValueError(error)
         }

@@ -48,7 +48,7 @@ final class LateNetwork: Sendable {
                 found = peer.resolve()
             }
             unresolved.withLock { $0 = nil }
-            Task { [found] in await node.dial(found) }
+            Task { [found] in await node.read { $0.network.dial(found) } }
         }
     }
 }

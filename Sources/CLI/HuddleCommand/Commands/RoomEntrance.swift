@@ -58,7 +58,7 @@ struct RoomEntrance {
             let left: LeftRooms = LeftRooms(node.configuration.places)
             try await RoomName.requireUnused(name, by: node, left: left)
         }
-        let rejection: Rejection? = await node.rejection
+        let rejection: Rejection? = await node.read(\.membership.rejection)
         greeting.wasRemoved = rejection == .removed ? true : nil
         // In a room of its own, the node would grant locks and export values as if it were the room.
         if let rejection, file == nil {
@@ -72,7 +72,7 @@ struct RoomEntrance {
             )
         }
         if room == nil {
-            greeting.previousRoom = await node.roomToResume()
+            greeting.previousRoom = await node.perform { await $0.rooms.roomToResume() }
             if let file {
                 room = try await join(file)
                 greeting.hasJoined = true
@@ -84,7 +84,7 @@ struct RoomEntrance {
                 greeting.isNew = true
             }
         }
-        greeting.room = greeting.isNew ? room?.name : await node.nameOfRoom
+        greeting.room = greeting.isNew ? room?.name : await node.read(\.stay.name)
         greeting.others = await (room?.members ?? []).filter {
             !$0.isLocal && $0.isPresent && !$0.isProgram
         }
@@ -93,8 +93,10 @@ struct RoomEntrance {
 
     @MainActor
     private func resume(named name: String?, onlyIfShared: Bool) async throws -> Room? {
-        if onlyIfShared, (try? await node.hasSharedRoom()) == false { return nil }
-        if let name, let stored = try await node.policy(ofStoredRoom: name) {
+        if onlyIfShared, (try? await node.read({ try $0.rooms.hasSharedRoom() })) == false {
+            return nil
+        }
+        if let name, let stored = try await node.read({ try $0.rooms.policy(ofRoom: name) }) {
             try WantedNode(invocation, policy: policy).check(storedPolicy: stored)
         }
         let room: Room? = try await node.resumeRoom(
@@ -102,7 +104,9 @@ struct RoomEntrance {
             at: network.addresses,
             choosing: policy
         )
-        if room != nil, await node.hasLeftAvailable { Terminal.log(PolicyService.upgradeNotice) }
+        if room != nil, await node.read(\.membership.hasLeftAvailable) {
+            Terminal.log(PolicyService.upgradeNotice)
+        }
         return room
     }
 

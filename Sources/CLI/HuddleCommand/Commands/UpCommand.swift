@@ -5,6 +5,7 @@ import HuddleConsole
 import HuddleControl
 import HuddleDesktop
 import HuddleSQLite
+import HuddleStorage
 import MeshCrypto
 import MeshEngine
 import MeshFaults
@@ -247,12 +248,12 @@ enum UpCommand {
             greeting.waitingFor = network.missing.isEmpty ? nil : network.missing
             greeting.remembered = limits.recalled.isEmpty ? nil : limits.recalled
             network.dialWhenResolved(with: node)
-            await node.finishSaving()
-            greeting.storeFailure = await node.storeFailure
-            greeting.damagedDatabase = await node.damagedDatabase
-            let notes: [String] = await node.storageNotes
+            await node.perform { await $0.rooms.finishSaving() }
+            greeting.storeFailure = await node.read(\.rooms.storage.failure)
+            greeting.damagedDatabase = await node.read(\.rooms.storage.damagedPath)
+            let notes: [String] = await node.read(\.rooms.notes)
             greeting.storageNotes = notes.isEmpty ? nil : notes
-            let isUnused = await node.wasAlwaysAlone
+            let isUnused = await node.read(\.rooms.wasAlwaysAlone)
             if isUnused, greeting.room == RoomEntrance.defaultName(of: node),
                 let room = greeting.room
             {
@@ -266,8 +267,8 @@ enum UpCommand {
         await startup.finish(server.daemon)
         ending.followSignals()
         PowerMonitor.start(
-            willSuspend: { await node.prepareForSleep() },
-            didResume: { await node.didWake() }
+            willSuspend: { await node.perform { await $0.stay.primary.prepareForSleep() } },
+            didResume: { await node.read { $0.stay.primary.didWake() } }
         )
         if let readiness = try Readiness(invocation) {
             readiness.tell(JSON(encoding: greeting))

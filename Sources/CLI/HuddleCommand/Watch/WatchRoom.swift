@@ -2,6 +2,7 @@ import Huddle
 import HuddleConsole
 import HuddleControl
 import HuddleWeb
+import MeshEngine
 
 /// The room of a film, which its guests share with nothing else.
 struct WatchRoom {
@@ -77,7 +78,8 @@ struct WatchRoom {
         for member in [node, home?.membership.node].compactMap(\.self)
         where await member.room == nil {
             return "this viewer is no longer a member of the room"
-                + (await member.isEvicted ? ": a member removed it or this machine's node" : "")
+                + (await member.read(\.membership.exit) == .evicted
+                    ? ": a member removed it or this machine's node" : "")
         }
         return nil
     }

@@ -74,11 +74,13 @@ extension Watcher {
             log: { [screen] in screen.note($0, style: .yellow) }
         ) {
             [node = place.node] in
-            let invite: Invite = try await node.invite(
-                uses: 1,
-                lifetime: .seconds(60),
-                for: .program
-            )
+            let invite: Invite = try await node.perform {
+                try await $0.invites.open(
+                    uses: 1,
+                    lifetime: .seconds(60),
+                    for: .program
+                )
+            }
             return (invite.link, node.configuration.interfaces)
         }
     }

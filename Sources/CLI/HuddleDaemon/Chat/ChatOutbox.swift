@@ -53,7 +53,7 @@ actor ChatOutbox: LoopActor {
             guard count < Self.backlogLimit else { return finish(line, at: member, false) }
             backlogs[member]?.append(line)
         } else if isPresent(member),
-            !node.assumeIsolated({ $0.isPresent(member, in: line.session) })
+            !node.assumeIsolated({ line.session.isPresent(member, on: $0) })
         {
             backlogs[member] = [line]
             Task {
@@ -85,7 +85,9 @@ actor ChatOutbox: LoopActor {
     }
 
     private func isPresent(_ member: NodeID) -> Bool {
-        node.assumeIsolated { $0.members.contains { $0.node == member && $0.isPresent } }
+        node.assumeIsolated {
+            $0.read(\.stay.members.all).contains { $0.node == member && $0.isPresent }
+        }
     }
 
     private func finish(_ line: Line, at member: NodeID, _ isDelivered: Bool?) {

@@ -48,7 +48,9 @@ actor ChatService: LoopActor {
         try ChatReceipt.checkLength(of: text)
         let session: Session = try await client.holding(.room) { try await enter() }
         var seen: Set<NodeID> = [node.id]
-        let members: [Member] = await node.members.filter { seen.insert($0.node).inserted }
+        let members: [Member] = await node.read(\.stay.members.all).filter {
+            seen.insert($0.node).inserted
+        }
         let line: ChatLine = ChatLine(text: text, guest: guest)
         let author: String = line.author(sentBy: node.configuration.displayName)
         await record(ChatEvent(from: author, text: text, isLocal: true))
@@ -105,7 +107,9 @@ actor ChatService: LoopActor {
     func enterIfStarted() async {
         guard session?.isJoined != true, !isEntering, let room = await node.room else { return }
         for running in await room.sessions
-        where await node.activity(of: running.id) == "huddle.\(ChatRoom.name)" {
+        where await node.read({ $0.stay.summary.activity(of: running.id) })
+            == "huddle.\(ChatRoom.name)"
+        {
             isEntering = true
             await tasks.run { await self.finishEntering() }
         }

@@ -15,26 +15,17 @@ struct DirectWrites {
         on node: Node,
         completion: @escaping @Sendable (Result<WrittenValue, ValueError>) -> Void
     ) -> Bool {
-        guard
-            case .setValue(
-                let key,
-                let text,
-                let session,
-                let ifAbsent,
-                let old,
-                let revision,
-                let encoding,
-                let isEphemeral,
-                let mergeable,
-                let fence
-            ) = request, session ?? "room" == "room", isEphemeral != true, fence == nil,
-            let bytes = try? ValueInfo.bytes(of: text, encoding: encoding),
-            let expected = try? WriteConditions(ifAbsent: ifAbsent, value: old, revision: revision)
-                .single
+        guard let write = try? ValueWrite(request), write.session ?? "room" == "room",
+            !write.isEphemeral, write.fences.isEmpty, let expected = write.conditions.single
         else { return false }
-        let hasBegun: Bool = node.assumeIsolated {
-            $0.beginSharedWrite(of: key, to: bytes, if: expected, mergeable: mergeable == true) {
-                result in
+        let hasBegun: Bool = node.assumeIsolated { node in
+            Values.beginWrite(
+                of: write.key,
+                to: write.bytes,
+                if: expected,
+                mergeable: write.isMergeable,
+                on: node
+            ) { [key = write.key] result in
                 completion(result.map { WrittenValue(key: key, revision: $0.description) })
             }
         }

@@ -131,7 +131,8 @@ actor RequestRouter: LoopActor {
             return try await PolicyService(node: node).run(word, survivorMilliseconds: survivor)
         case .leaveRoom: return try await rooms.leave()
         case .removeMember(let member): return try await rooms.remove(member)
-        case .closeRoom: try await node.requireRoom().node.closeRoster()
+        case .closeRoom:
+            try await node.requireRoom().node.perform { try await $0.stay.members.closeRoster() }
         case .verifyKey(let fingerprint): return try await services.names.verify(fingerprint)
 
         case .openInvite(let uses, let seconds, let isForProgram, let isTemporary):
@@ -141,7 +142,8 @@ actor RequestRouter: LoopActor {
                 for: isForProgram == true ? .program : isTemporary == true ? .temporary : .member
             )
         case .listInvites: return await services.invites.list()
-        case .closeInvites(let slot): try await node.revokeInvites(slot: slot)
+        case .closeInvites(let slot):
+            try await node.perform { try await $0.invites.revoke(slot: slot) }
 
         case .setFault(let partition, let to, let conditions, let direction, let duration):
             return try await services.faults.set(
@@ -190,7 +192,11 @@ actor RequestRouter: LoopActor {
             return try await values.get(key, in: session, isLocal: local == true)
         case .exportValues(let local):
             _ = try await values.read(nil, isLocal: local == true)
-            return ExportedValues(sessions: try await node.sessionListings())
+            let listings: [SessionListing]? = await node.read {
+                $0.stay.isJoined ? $0.stay.summary.listings : nil
+            }
+            guard let listings else { throw HuddleError.noRoom }
+            return ExportedValues(sessions: listings)
         case .listValues(let session, let local, let prefix, let limit):
             return try await values.list(
                 in: session,
@@ -209,33 +215,11 @@ actor RequestRouter: LoopActor {
                 mergeable: mergeable == true,
                 client
             )
-        case .setValue(
-            let key,
-            let text,
-            let session,
-            let absent,
-            let old,
-            let revision,
-            let code,
-            let ephemeral,
-            let mergeable,
-            let fence
-        ):
-            let bytes: [UInt8] = try ValueInfo.bytes(of: text, encoding: code)
-            let expected: WriteConditions = try .init(
-                ifAbsent: absent,
-                value: old,
-                revision: revision
-            )
-            let owner: Values.Owner? = ephemeral == true ? leases.owner : nil
+        case .setValue:
+            guard let write = try ValueWrite(request) else { preconditionFailure("it is a write") }
             return try await values.set(
-                key,
-                to: bytes,
-                in: session,
-                if: expected,
-                ownedBy: owner,
-                mergeable: mergeable == true,
-                under: FenceList(fence),
+                write,
+                ownedBy: write.isEphemeral ? leases.owner : nil,
                 client
             )
         case .deleteValue(
@@ -330,7 +314,7 @@ actor RequestRouter: LoopActor {
         try importBatch.add(
             values,
             fence: fence,
-            within: node.assumeIsolated { $0.usage.emptySession }
+            within: node.assumeIsolated { $0.read(\.stay.summary.usage).emptySession }
         )
         return isLast ? importBatch : nil
     }

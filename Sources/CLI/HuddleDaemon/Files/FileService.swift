@@ -141,7 +141,7 @@ actor FileService: LoopActor {
 
     /// The other members that have not stopped, without programs, which fetch files only for others.
     private func otherMembers() async -> [NodeID] {
-        await node.members.filter { !$0.isProgram && $0.node != node.id }.map(
+        await node.read(\.stay.members.all).filter { !$0.isProgram && $0.node != node.id }.map(
             \.node
         )
     }

@@ -51,11 +51,13 @@ final class OfferTracker {
     }
 
     private func joinIfStarted(on owner: isolated any Actor) async {
-        if await node.room != nil, await node.formerOffers != nil {
+        if await node.room != nil, await node.read(\.stay.formerOffers) != nil {
             _ = try? await sharing(on: owner)
         }
         for session in await node.room?.sessions ?? []
-        where await node.activity(of: session.id) == "huddle.\(Self.sessionName)" {
+        where await node.read({ $0.stay.summary.activity(of: session.id) })
+            == "huddle.\(Self.sessionName)"
+        {
             _ = try? await sharing(on: owner)
         }
     }
@@ -92,13 +94,13 @@ final class OfferTracker {
             }
         for await list in await sharing.attachments() {
             let people: RecipientList = await recipientList()
-            let revoked: Set<NodeID> = await node.revokedKeys
+            let revoked: Set<NodeID> = await node.read(\.stay.members.revokedKeys)
             let (added, removed): ([Offer], [Offer]) = offers.update(list)
             for offer in removed { forget(offer, people) }
             for offer in added where !revoked.contains(offer.sender) {
                 take(offer, people, sharing, on: owner)
             }
-            if removed.isEmpty, await node.formerOffers == nil {
+            if removed.isEmpty, await node.read(\.stay.formerOffers) == nil {
                 records.expire(keeping: offers.current)
             }
             isReportDue = true
@@ -247,7 +249,7 @@ final class OfferTracker {
 
     /// Returns the offers that are withdrawn next.
     func expendableOffers() async -> [Offer] {
-        let revoked: Set<NodeID> = await node.revokedKeys
+        let revoked: Set<NodeID> = await node.read(\.stay.members.revokedKeys)
         let orphans: [Offer] = offers.current.filter { revoked.contains($0.sender) }
         guard orphans.isEmpty else { return orphans }
         let quota: OfferQuota = OfferQuota(offers.current, of: node.id)

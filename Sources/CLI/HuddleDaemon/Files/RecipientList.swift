@@ -18,7 +18,7 @@ struct RecipientList: Sendable {
             await session?.participants.map(\.node).filter { !programs.contains($0) } ?? []
         connected =
             await node.room?.view?.leader != nil
-            ? nil : await node.status.links.map(\.process.nodeID)
+            ? nil : await node.read(\.network.status).links.map(\.process.nodeID)
     }
 
     func recipients(

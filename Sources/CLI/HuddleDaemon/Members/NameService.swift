@@ -62,7 +62,7 @@ actor NameService: LoopActor {
     /// Returns the members as they are now, and remembers their names; `former` are listed as offline.
     func directory(adding former: [NodeID] = []) async -> MemberDirectory {
         // A restarted node can be listed twice, and its running process has its present name.
-        let members: [Member] = await node.members
+        let members: [Member] = await node.read(\.stay.members.all)
         var seen: Set<NodeID> = []
         let listed: [Member] = (members.filter(\.isPresent) + members).filter {
             seen.insert($0.node).inserted
@@ -84,7 +84,7 @@ actor NameService: LoopActor {
                 owner: member.owner
             )
         }
-        for key in await node.admittedKeys + former where !seen.contains(key) {
+        for key in await node.read(\.stay.members.admittedKeys) + former where !seen.contains(key) {
             entries.append(
                 MemberDirectory.Entry(
                     key: key,
@@ -94,7 +94,7 @@ actor NameService: LoopActor {
                 )
             )
         }
-        let owners: [NodeID: NodeID] = await node.programOwners
+        let owners: [NodeID: NodeID] = await node.read(\.stay.members.programOwners)
         return MemberDirectory(entries, known: known, owners: owners)
     }
 
@@ -150,7 +150,9 @@ actor NameService: LoopActor {
     }
 
     private func noteParticipants() async {
-        for (id, key) in await node.participantKeys { participants.note(id, of: key) }
+        for (id, key) in await node.read(\.stay.summary.participantKeys) {
+            participants.note(id, of: key)
+        }
         guard participants.isOverfull else { return }
         let authors: [ParticipantID] = await node.room?.conflicts.flatMap(\.authors) ?? []
         participants.trim(keeping: Set(authors))

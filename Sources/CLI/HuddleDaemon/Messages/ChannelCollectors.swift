@@ -65,7 +65,7 @@ actor ChannelCollectors: LoopActor {
             )
         }
         collectors[key] = MessageCollector()
-        let messages: MailboxSequence<Message> = await Session(id: key.session, node: node)
+        let messages: MailboxSequence<Message> = await node.session(key.session)
             .messages(on: key.channel, mode: key.mode)
         collectors[key]?.task = Task {
             for await message in messages { add(message, to: key) }

@@ -27,7 +27,7 @@ actor GapService: LoopActor {
     init(node: Node) {
         (self.node, loop) = (node, node.loop)
         history = BroadcastHistory { session in
-            node.assumeIsolated { $0.others(in: session) }
+            node.assumeIsolated { session.others(on: $0) }
         }
     }
 
@@ -49,7 +49,7 @@ actor GapService: LoopActor {
     /// A former member may have rejoined on another side of a partition, so its notices stay while they are few.
     func update() {
         let (listed, admitted): (Set<NodeID>, [NodeID]) = node.assumeIsolated {
-            (Set($0.members.map(\.node)), $0.admittedKeys)
+            $0.read { (Set($0.stay.members.all.map(\.node)), $0.stay.members.admittedKeys) }
         }
         unlisted = admitted.filter { !listed.contains($0) && $0 != node.id }
         for (member, notice) in history.takeNotices() { owe(notice, to: member) }
@@ -69,7 +69,7 @@ actor GapService: LoopActor {
     private func notify(_ member: NodeID) {
         guard !notifying.contains(member), let notices = owed[member] else { return }
         let isSent: Bool = node.assumeIsolated { [now = loop.now] node in
-            guard let shared = node.room?.shared, node.isPresent(member, in: shared) else {
+            guard let shared = node.room?.shared, shared.isPresent(member, on: node) else {
                 return false
             }
             let payloads: [[UInt8]] = notices.map { $0.encoded(at: now) }

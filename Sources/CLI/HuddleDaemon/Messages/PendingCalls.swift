@@ -18,7 +18,8 @@ actor PendingCalls: LoopActor {
     private var calls: [UInt64: Call] = [:]
     private var counts: [ObjectIdentifier: Int] = [:]
     /// A random start keeps a reply from before a restart from matching; any JSON parser reads 52 bits exactly.
-    private lazy var lastNumber: UInt64 = node.assumeIsolated { $0.randomNumber() } >> 12
+    private lazy var lastNumber: UInt64 =
+        node.assumeIsolated { $0.read { $0.stay.sessions.randomNumber() } } >> 12
 
     init(node: Node) {
         self.node = node

@@ -112,7 +112,7 @@ actor Publisher: LoopActor {
         {
             send(request.publication, number: lastNumber, in: session, to: keys)
         } else {
-            let members: [NodeID] = node.assumeIsolated { $0.members.map(\.node) }
+            let members: [NodeID] = node.assumeIsolated { $0.read(\.stay.members.all).map(\.node) }
             client.runInOrder { [lastNumber] in
                 await self.resolveAndSend(request, number: lastNumber, members: members)
             }
@@ -139,7 +139,7 @@ actor Publisher: LoopActor {
                 })
             else { return }
             await entry.local?.withdraw()
-            await Publication.withdraw(publication, on: node)
+            await node.read { $0.stay.publisher.withdraw(publication) }
         }
     }
 
@@ -164,7 +164,7 @@ actor Publisher: LoopActor {
             let session: Session = try await sessions.acquire(request.session) { _ in }.session
             known = known.filter(\.value.isJoined)
             known[request.session] = session
-            let listed: [NodeID] = await node.members.map(\.node)
+            let listed: [NodeID] = await node.read(\.stay.members.all).map(\.node)
             let gone: [NodeID] = members.filter { !listed.contains($0) }
             if !gone.isEmpty { delisted = (gone, loop.now + .seconds(1)) }
             send(request.publication, number: number, in: session, to: keys)
@@ -194,7 +194,7 @@ actor Publisher: LoopActor {
 
     private func replyLocally(_ reply: Publication, number: Int) {
         let own: Participant? = node.assumeIsolated { node in
-            node.room.flatMap { node.ownParticipant(in: $0.shared) }
+            node.room.flatMap { $0.shared.localParticipant(on: node) }
         }
         guard let own else { return handle(.refused(.sessionInvalidated), of: number) }
         calls.assumeIsolated { $0.receive(Message.local(reply, from: own)[0]) }
@@ -209,7 +209,8 @@ actor Publisher: LoopActor {
         let inboxes: [LocalInbox] = bus.assumeIsolated {
             $0.inboxes(for: publication, in: session, from: client)
         }
-        guard !inboxes.isEmpty, let sender = node.assumeIsolated({ $0.ownParticipant(in: session) })
+        guard !inboxes.isEmpty,
+            let sender = node.assumeIsolated({ session.localParticipant(on: $0) })
         else { return nil }
         let delivery: LocalDelivery = LocalDelivery(
             of: publication,

@@ -80,7 +80,7 @@ package struct Status: Codable, Sendable {
         package let text: String
 
         package init?(of node: Node) async {
-            guard let progress = await node.transferProgress else { return nil }
+            guard let progress = await node.read(\.stay.primary.transfer) else { return nil }
             direction = progress.isReceiving ? "receiving" : "sending"
             percent = progress.percent
             text = progress.text

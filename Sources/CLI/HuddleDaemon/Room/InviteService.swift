@@ -18,19 +18,21 @@ actor InviteService: LoopActor {
     /// An invitation with an explicit `lifetime` keeps its link across restarts.
     func open(uses: Int, lifetime: Duration?, for guests: GuestKind) async throws -> InviteInfo {
         _ = try await node.requireRoom()
-        let invite: Invite = try await node.invite(
-            uses: uses,
-            lifetime: lifetime ?? .seconds(600),
-            for: guests,
-            isLasting: lifetime != nil
-        )
+        let invite: Invite = try await node.perform {
+            try await $0.invites.open(
+                uses: uses,
+                lifetime: lifetime ?? .seconds(600),
+                for: guests,
+                isLasting: lifetime != nil
+            )
+        }
         ledger.noteOpened(invite.slot, uses: uses)
         return describe(invite)
     }
 
     func list() async -> InviteList {
-        let open: [InviteInfo] = await node.invites.map(describe)
-        let reserved: [InviteInfo] = await node.reservedInvites.map(describe)
+        let open: [InviteInfo] = await node.read(\.invites.all).map(describe)
+        let reserved: [InviteInfo] = await node.read(\.invites.reserved).map(describe)
         return InviteList(invites: open, reserved: reserved.isEmpty ? nil : reserved)
     }
 
@@ -38,10 +40,12 @@ actor InviteService: LoopActor {
         ledger.noteUsed(slot)
         await tasks.run { [node, events] in
             // A guest's name follows its admission.
-            for _ in 0..<40 where await node.name(of: guest).isEmpty {
+            for _ in 0..<40 where await node.read({ $0.stay.members.name(of: guest) }).isEmpty {
                 await node.sleep(for: .milliseconds(50))
             }
-            let name: String = guest.displayName(await node.name(of: guest))
+            let name: String = guest.displayName(
+                await node.read { $0.stay.members.name(of: guest) }
+            )
             await events.publish(.inviteUsed, InviteEvent(slot: slot, name: name), on: .invites)
         }
     }
@@ -53,7 +57,7 @@ actor InviteService: LoopActor {
 
     /// Announces the invitations that were revoked, or closed by the removal of a member.
     func announceClosed() async {
-        let open: [Int] = await node.openSlots.map(Int.init)
+        let open: [Int] = await node.read(\.invites.openSlots).map(Int.init)
         guard await !node.isStopped else { return }
         for slot in ledger.removeClosed(open: open) {
             await noteEnd(of: slot, "the invitation was revoked, or a member was removed")

@@ -68,7 +68,7 @@ actor NoticeService: LoopActor {
 
     /// Follows the notices for as long as the node runs.
     func run() async {
-        for await notice in node.notices.broadcast.subscribe() {
+        for await notice in node.observers.notices.subscribe() {
             if case .answer = notice.subject { continue }
             let shown: NoticeInfo = notices.keep(notice)
             onNotice(shown)

@@ -1,5 +1,6 @@
 import Huddle
 import HuddleClient
+import HuddleStorage
 import MeshWire
 
 /// Makes this side of a partition the primary one.
@@ -30,7 +31,7 @@ struct PrimaryAdoption {
             }
             try await node.pause(for: .milliseconds(20))
         }
-        let storeFailure: String? = await node.storeFailure
+        let storeFailure: String? = await node.read(\.rooms.storage.failure)
         throw ControlFailure(
             "notAdopted",
             "this partition did not become the primary within "
@@ -48,7 +49,9 @@ struct PrimaryAdoption {
     /// A view stays primary for a moment after its members have gone, so a read has to confirm it.
     private func isPrimary(_ room: Room, confirmedBy deadline: Instant) async -> Bool {
         guard await room.view?.isPrimary == true,
-            (try? await node.catchUp(isFinal: false, within: deadline - node.instant)) != nil,
+            (try? await node.perform {
+                try await $0.stay.commands.catchUp(isFinal: false, within: deadline - node.instant)
+            }) != nil,
             let view = await room.view
         else { return false }
         return view.isPrimary && view.isUsable

@@ -10,8 +10,8 @@ package enum RoomName {
     package static func requireUnused(_ name: String, by node: Node, left: LeftRooms?) async throws
     {
         let advice: String = "join it with a new invitation, or choose another name"
-        if try await node.hasStoredRoom(named: name) {
-            let reason: String = await (node.rejection ?? .removed).explanation
+        if try await node.read({ try $0.rooms.hasRoom(named: name) }) {
+            let reason: String = await (node.read(\.membership.rejection) ?? .removed).explanation
             throw ControlFailure(
                 "noRoom",
                 "cannot resume the room '\(name)': \(reason)",

@@ -1,6 +1,7 @@
 import FoundationEssentials
 import Huddle
 import HuddleClient
+import HuddleStorage
 import MeshCrypto
 import MeshEngine
 import MeshNet
@@ -42,7 +43,7 @@ actor RoomService: LoopActor {
     /// Returns to the stored room of this name, or creates it.
     func create(_ name: String) async throws -> EnteredRoom {
         if let room = try await node.resumeRoom(named: name, at: []) {
-            if await node.hasLeftAvailable { log(PolicyService.upgradeNotice) }
+            if await node.read(\.membership.hasLeftAvailable) { log(PolicyService.upgradeNotice) }
             return await describe(room)
         }
         try await RoomName.requireUnused(name, by: node, left: leftRooms)
@@ -101,9 +102,9 @@ actor RoomService: LoopActor {
     func dial(_ texts: [String]) async throws -> EnteredRoom {
         let addresses: [SocketAddress] = try Self.parse(texts)
         let room: Room = try await node.requireRoom()
-        await node.dial(addresses)
+        await node.read { $0.network.dial(addresses) }
         for _ in 0..<200 {
-            let found: [NodeID] = await node.peers(at: addresses)
+            let found: [NodeID] = await node.read { $0.network.peers(at: addresses) }
             if await room.view?.members.contains(where: found.contains) == true {
                 return await describe(room)
             }
@@ -126,11 +127,11 @@ actor RoomService: LoopActor {
 
     private func describe(_ room: Room) async -> EnteredRoom {
         let others: [Member] = await room.members.filter { !$0.isLocal && $0.isPresent }
-        await node.finishSaving()
+        await node.perform { await $0.rooms.finishSaving() }
         return await EnteredRoom(
             room: room.name,
             members: others.map { $0.node.displayName($0.name) },
-            storeFailure: node.storeFailure
+            storeFailure: node.read(\.rooms.storage.failure)
         )
     }
 
@@ -141,8 +142,10 @@ actor RoomService: LoopActor {
     /// A room is in use if somebody ever entered it, an invitation is open, or it holds anything.
     func isRoomUnused() async -> Bool {
         guard let room = await node.room, room.name == unusedRoom,
-            await node.wasAlwaysAlone, await node.admittedKeys.count == 1,
-            await node.status.openInvites == 0, await !node.holdsData
+            await node.read(\.rooms.wasAlwaysAlone),
+            await node.read(\.stay.members.admittedKeys).count == 1,
+            await node.read(\.network.status).openInvites == 0,
+            await !node.read(\.stay.summary.holdsData)
         else { return false }
         return await !hasValues(room)
     }
@@ -188,11 +191,11 @@ actor RoomService: LoopActor {
     // MARK: Leaving
 
     func leave() async throws -> LeftRoom {
-        let entry: RoomEntry? = await node.entry
+        let entry: RoomEntry? = await node.read(\.membership.entry)
         if entry == nil, await node.room == nil { throw HuddleError.noRoom }
-        let name: String = await node.nameOfRoom
+        let name: String = await node.read(\.stay.name)
         let isAlone: Bool = await holdsValuesAlone(isLeaving: true)
-        let isShared: Bool = await node.admittedKeys.count > 1
+        let isShared: Bool = await node.read(\.stay.members.admittedKeys).count > 1
         if let leftRooms, isShared {
             do { try await Task.detached { try leftRooms.add(name) }.value } catch {
                 log("cannot remember that this node has left the room: \(error)")
@@ -216,7 +219,7 @@ actor RoomService: LoopActor {
         var directory: MemberDirectory = await names.directory()
         // Removing a member that has left still replaces the secret that it knew.
         if (try? directory.resolve(text, in: .members)) == nil {
-            directory = await names.directory(adding: node.departedKeys)
+            directory = await names.directory(adding: node.read(\.stay.members.departedKeys))
         }
         let key: NodeID = try directory.resolve(text, in: .members)
         try await room.remove(key)
@@ -225,11 +228,12 @@ actor RoomService: LoopActor {
 
     /// Stores the room, and says what a stop means for it.
     func prepareShutdown() async -> Shutdown {
-        await node.finishSaving()
+        await node.perform { await $0.rooms.finishSaving() }
         // The room that the next 'up' goes back to, which need not be one that this node is in.
-        let room: String? = await node.roomToResume()
+        let room: String? = await node.perform { await $0.rooms.roomToResume() }
         let isStored: Bool =
-            await node.storeFailure == nil && node.configuration.makeDatabase != nil
+            await node.read(\.rooms.storage.failure) == nil
+            && node.configuration.makeDatabase != nil
         return Shutdown(
             pid: ProcessInfo.processInfo.processIdentifier,
             resumes: room,
@@ -247,7 +251,7 @@ actor RoomService: LoopActor {
                 !$0.isLocal && $0.isPresent && !(isLeaving && $0.owner == id)
             })
         else { return false }
-        return await node.holdsData
+        return await node.read(\.stay.summary.holdsData)
     }
 
     private func hasValues(_ room: Room) async -> Bool {

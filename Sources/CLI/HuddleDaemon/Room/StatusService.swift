@@ -1,6 +1,7 @@
 import FoundationEssentials
 import Huddle
 import HuddleClient
+import HuddleStorage
 import MeshCrypto
 import MeshEngine
 import MeshFaults
@@ -34,13 +35,13 @@ struct StatusService: Sendable {
     }
 
     func status() async -> Status {
-        let status = await node.status
+        let status = await node.read(\.network.status)
         let incompatible: [Status.Mismatch] = status.versionMismatches.map {
             Status.Mismatch(address: "\($0.address)", protocolVersion: Int($0.version))
         }
         let directory: MemberDirectory = await names.directory()
         let keyChanges: [KeyChange] = directory.keyChanges
-        let slow: [Status.SlowSubscriber] = await node.slowReaders.map {
+        let slow: [Status.SlowSubscriber] = await node.read(\.network.slowReaders).map {
             Status.SlowSubscriber(
                 name: directory.name(of: $0.node),
                 fingerprint: $0.node.fingerprint,
@@ -59,7 +60,7 @@ struct StatusService: Sendable {
                 uptime: (node.instant - started).components.seconds,
                 isLoopback: node.configuration.reach == .loopback,
                 interfaces: node.configuration.interfaces?.sorted(),
-                bufferBytes: node.bufferBytes,
+                bufferBytes: node.read(\.network.bufferBytes),
                 downloadFolder: files.policy.folder.percentEncoded,
                 waitingFor: missing.isEmpty ? nil : missing,
                 isServer: node.configuration.isServer ? true : nil,
@@ -69,20 +70,20 @@ struct StatusService: Sendable {
             ),
             room: room(status, directory),
             sessions: sessions(),
-            invites: node.openSlots.map { $0 < 10 ? "0\($0)" : "\($0)" },
+            invites: node.read(\.invites.openSlots).map { $0 < 10 ? "0\($0)" : "\($0)" },
             incompatible: incompatible.isEmpty ? nil : incompatible,
             faults: node.withFaults(\.entries.isEmpty) ? nil : faults.list(),
-            storeFailure: node.storeFailure,
-            damagedDatabase: node.damagedDatabase,
-            databaseCreated: node.databaseCreated,
-            storageNotes: node.storageNotes.isEmpty ? nil : node.storageNotes,
-            isStale: node.isStale ? true : nil,
+            storeFailure: node.read(\.rooms.storage.failure),
+            damagedDatabase: node.read(\.rooms.storage.damagedPath),
+            databaseCreated: node.read(\.rooms.storage.databaseCreated),
+            storageNotes: node.read(\.rooms.notes).isEmpty ? nil : node.read(\.rooms.notes),
+            isStale: node.read(\.stay.primary.isStale) ? true : nil,
             keyChanges: keyChanges.isEmpty ? nil : keyChanges,
             messages: node.messageStatistics,
             isCloned: status.replacedAt.flatMap {
                 status.phase == .none || node.instant - $0 < .seconds(60) ? true : nil
             },
-            admitsAnyKey: node.admitsAnyKey ? true : nil,
+            admitsAnyKey: node.read(\.stay.members.admitsAnyKey) ? true : nil,
             leftRoom: rooms.leftRoom,
             offers: files.waitingOffers(),
             slowSubscribers: slow.isEmpty ? nil : slow
@@ -98,17 +99,21 @@ struct StatusService: Sendable {
             case .left: .left
             }
         guard let room = await node.room else {
-            if let rejection = await node.rejection {
+            if let rejection = await node.read(\.membership.rejection) {
                 return Status.Room(phase: .left, reason: rejection.explanation)
             }
             if case .left(let exit) = status.phase, let reason = exit.explanation {
                 return Status.Room(phase: phase, reason: reason)
             }
             guard phase == .connecting else { return nil }
-            return await Status.Room(phase: phase, name: node.nameOfRoom, transfer: .init(of: node))
+            return await Status.Room(
+                phase: phase,
+                name: node.read(\.stay.name),
+                transfer: .init(of: node)
+            )
         }
         let view = await room.view
-        let servers: Set<NodeID> = await node.servers
+        let servers: Set<NodeID> = await node.read(\.network.servers)
         var members: [Status.Member] = []
         for member in await room.members {
             let guests: [String] = await chat.guests(of: member)
@@ -136,7 +141,8 @@ struct StatusService: Sendable {
         let leader: String? = view?.leader?.fingerprint
         let listed: [Status.Member] = members.filter { $0.fingerprint == leader }
         let isLeaderAway: Bool = !listed.isEmpty && !listed.contains(where: \.isPresent)
-        let waitsFor: Status.MissingVoters? = await node.missingQuorum.map { missing in
+        let waitsFor: Status.MissingVoters? = await node.read(\.stay.primary.missingQuorum).map {
+            missing in
             let voters: [MemberKey] = missing.nodes.map(directory.describe)
             return Status.MissingVoters(
                 count: missing.count,
@@ -157,14 +163,14 @@ struct StatusService: Sendable {
             conflicts: room.conflictCount,
             viewSize: view?.members.count,
             applied: status.applied?.description,
-            state: node.stateDigest.map { hexadecimal($0.bytes) },
+            state: node.read(\.stay.summary.digest).map { hexadecimal($0.bytes) },
             members: members,
             isUnused: rooms.isRoomUnused() ? true : nil,
             id: node.publicRoomID(),
             waitsFor: waitsFor,
             survivorMilliseconds: room.policy.survivorMilliseconds,
-            wasAlwaysAlone: node.wasAlwaysAlone ? true : nil,
-            usage: StateUsage(node.usage),
+            wasAlwaysAlone: node.read(\.rooms.wasAlwaysAlone) ? true : nil,
+            usage: StateUsage(node.read(\.stay.summary.usage)),
             transfer: .init(of: node)
         )
     }
@@ -207,10 +213,10 @@ struct StatusService: Sendable {
 
     func peers() async throws -> PeerList {
         _ = try await node.requireRoom()
-        let status = await node.inspectLinks()
+        let status = await node.read { $0.network.inspectLinks() }
         let now = node.instant
         let directory: MemberDirectory = await names.directory()
-        let others = await node.members.filter { !$0.isLocal }
+        let others = await node.read(\.stay.members.all).filter { !$0.isLocal }
         let peers = others.map { member -> PeerInfo in
             let link = status.links.first { $0.process.nodeID == member.node }
             let own: PeerState = PeerState(link, now: now)

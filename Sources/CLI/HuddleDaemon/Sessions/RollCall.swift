@@ -31,10 +31,12 @@ struct RollCall: Sendable {
         let deadline: Instant = node.instant + Self.timeout
         var answer: Publication.Receipt.Outcome?
         while node.instant < deadline, !Task.isCancelled, let shared = node.room?.shared {
-            if node.isPresent(member, in: session) { return .joined }
+            if session.isPresent(member, on: node) { return .joined }
             if answer == .noSubscriber { return .abstains }
-            guard node.members.contains(where: { $0.node == member && $0.isPresent }) else { break }
-            if answer ?? .failed == .failed, node.isPresent(member, in: shared) {
+            guard
+                node.read(\.stay.members.all).contains(where: { $0.node == member && $0.isPresent })
+            else { break }
+            if answer ?? .failed == .failed, shared.isPresent(member, on: node) {
                 answer = .pending
                 var question: Publication = Publication([[]], on: Self.channel)
                 question.expires = Self.timeout

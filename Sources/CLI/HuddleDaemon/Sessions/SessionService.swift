@@ -24,7 +24,7 @@ struct SessionService: Sendable {
         let sessions: [Session] = try await node.requireRoom().sessions
         for session in sessions where hexadecimal(session.id.bytes) == name { return session }
         for session in sessions {
-            let activity: String? = await node.activity(of: session.id)
+            let activity: String? = await node.read { $0.stay.summary.activity(of: session.id) }
             if activity == name || activity == "huddle.\(name)" { return session }
         }
         throw ControlFailure(

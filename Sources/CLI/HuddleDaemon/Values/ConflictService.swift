@@ -83,7 +83,7 @@ struct ConflictService: Sendable {
         _ isLocal: Bool?
     ) async throws -> (ConflictSnapshot, SessionID?) {
         let room: Room = try await node.requireRoom()
-        if isLocal != true { try await node.catchUp() }
+        if isLocal != true { try await node.perform { try await $0.stay.commands.catchUp() } }
         let all: ConflictSnapshot = await room.conflictSnapshot
         guard let name else { return (all, nil) }
         if let named = all.sessions.first(where: { hexadecimal($0.bytes) == name }) {
@@ -108,7 +108,7 @@ struct ConflictService: Sendable {
             session: hexadecimal(conflict.session.bytes),
             about: conflict.subject.word,
             key: conflict.key,
-            activity: await node.activity(of: conflict.session),
+            activity: await node.read { $0.stay.summary.activity(of: conflict.session) },
             base: describe(conflict.base),
             kept: describe(conflict.kept, authors),
             lost: conflict.lost.map { describe($0, authors) }

@@ -30,6 +30,8 @@ package struct FenceList: Sendable {
         }
     }
 
+    var isEmpty: Bool { fences.isEmpty }
+
     /// The list as text, or `nil` if it is empty.
     package var text: String? {
         fences.isEmpty ? nil : fences.map(\.description).joined(separator: ",")

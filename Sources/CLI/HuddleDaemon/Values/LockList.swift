@@ -28,10 +28,12 @@ package struct LockList: Codable, LargeBody {
     /// Falls back on the node's own state, because an operator needs the list most when the room is in trouble.
     init(of node: Node, names: NameService) async throws {
         let room: Room = try await node.requireRoom()
-        let isCaughtUp: Bool = (try? await node.catchUp(within: .seconds(2))) != nil
+        let isCaughtUp: Bool =
+            (try? await node.perform { try await $0.stay.commands.catchUp(within: .seconds(2)) })
+            != nil
         isCurrent = await room.view?.isPrimary == true && isCaughtUp
         let directory: MemberDirectory = await names.directory()
-        let queues: [LockQueue] = await node.lockQueues
+        let queues: [LockQueue] = await node.read(\.stay.summary.lockQueues)
         var members: [NodeID: MemberKey] = [:]
         var entries: [Entry] = []
         for queue in queues {
@@ -45,7 +47,8 @@ package struct LockList: Codable, LargeBody {
                 )
             }
             let activity: String =
-                await node.activity(of: queue.session) ?? hexadecimal(queue.session.bytes)
+                await node.read { $0.stay.summary.activity(of: queue.session) }
+                ?? hexadecimal(queue.session.bytes)
             entries.append(
                 Entry(
                     name: queue.name,

@@ -12,7 +12,7 @@ struct ValueService: Sendable {
     func read(_ name: String?, isLocal: Bool) async throws -> Values {
         let shared: Session = try await node.requireRoom().shared
         // Only an up-to-date node can tell that a session does not exist.
-        if !isLocal { try await node.catchUp() }
+        if !isLocal { try await node.perform { try await $0.stay.commands.catchUp() } }
         guard let name, name != "room" else { return shared.values }
         return try await sessions.find(name).values
     }
@@ -34,28 +34,30 @@ struct ValueService: Sendable {
     }
 
     func set(
-        _ key: String,
-        to bytes: [UInt8],
-        in session: String?,
-        if conditions: WriteConditions,
+        _ write: ValueWrite,
         ownedBy owner: Values.Owner?,
-        mergeable: Bool,
-        under fences: FenceList,
         _ client: Client
     ) async throws -> WrittenValue {
-        let values: Values = try await join(session, client, mergeable: mergeable)
-        let revision: Revision = try await fences.protect {
-            let expected: Values.Expectation = try await conditions.expectation(
+        let key: String = write.key
+        let mergeable: Bool = write.isMergeable
+        let values: Values = try await join(write.session, client, mergeable: mergeable)
+        let revision: Revision = try await write.fences.protect {
+            let expected: Values.Expectation = try await write.conditions.expectation(
                 for: key,
                 in: values,
                 mergeable: mergeable
             )
             guard let owner else {
-                return try await values.set(key, to: bytes, if: expected, mergeable: mergeable)
+                return try await values.set(
+                    key,
+                    to: write.bytes,
+                    if: expected,
+                    mergeable: mergeable
+                )
             }
             return try await values.set(
                 key,
-                to: bytes,
+                to: write.bytes,
                 if: expected,
                 ownedBy: owner,
                 mergeable: mergeable
@@ -125,10 +127,12 @@ struct ValueService: Sendable {
         try await client.holding(.room) {
             if let name, name != "room" {
                 // The primary side may have the session, and a refused write must not start a second one.
-                if !mergeable, (try? await sessions.find(name)) == nil { try await node.catchUp() }
+                if !mergeable, (try? await sessions.find(name)) == nil {
+                    try await node.perform { try await $0.stay.commands.catchUp() }
+                }
                 return try await sessions.join(name, starting: starting).values
             }
-            await node.waitForSharedSession()
+            await node.perform { await $0.stay.sessions.waitForShared() }
             return try await node.requireRoom().standingSession("room").values
         }
     }

@@ -30,7 +30,9 @@ actor WatchCurrency: LoopActor {
             while !Task.isCancelled, await isCutOff == !isOutdated {
                 // The view only gives the cue. A read proves that the node is current, or is not.
                 let timeout: Duration = isOutdated ? .seconds(10) : Self.tolerance
-                let isConfirmed: Bool = (try? await node.catchUp(within: timeout)) != nil
+                let isConfirmed: Bool =
+                    (try? await node.perform { try await $0.stay.commands.catchUp(within: timeout) })
+                    != nil
                 guard isConfirmed == isOutdated else {
                     try? await node.pause(for: .milliseconds(100))
                     continue

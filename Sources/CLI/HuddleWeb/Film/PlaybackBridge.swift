@@ -55,7 +55,9 @@ final class PlaybackBridge {
 
     private func hasViewers(_ room: Room) async -> Bool {
         for session in await room.sessions
-        where await room.node.activity(of: session.id) == "huddle.\(SharedFilms.sessionName)" {
+        where await room.node.read({ $0.stay.summary.activity(of: session.id) })
+            == "huddle.\(SharedFilms.sessionName)"
+        {
             if await firstViewer(in: session) != nil { return true }
         }
         return false

@@ -20,7 +20,9 @@ final class GatewayNode {
     var guests: [String] = []
 
     var hasLeft: Bool {
-        get async { await ![.connecting, .joined].contains(room.node.status.phase) }
+        get async {
+            await ![.connecting, .joined].contains(room.node.read(\.network.status).phase)
+        }
     }
 
     /// Joins a room, which is a film's own if `isForFilm`, and otherwise a lasting one.

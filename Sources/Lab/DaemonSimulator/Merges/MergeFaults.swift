@@ -114,7 +114,7 @@ final class MergeFaults {
 
     private func isTransferring() async -> Bool {
         for machine in cluster.machines where machine.isResponsive {
-            if await machine.node?.transferProgress != nil { return true }
+            if await machine.node?.read(\.stay.primary.transfer) != nil { return true }
         }
         return false
     }

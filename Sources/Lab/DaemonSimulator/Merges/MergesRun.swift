@@ -58,7 +58,7 @@ package struct MergesRun: Sendable {
             var digests: Set<Digest?> = []
             for machine in cluster.machines {
                 guard await machine.isReunited(with: cluster.machines) else { return false }
-                digests.insert(await machine.node?.stateDigest)
+                digests.insert(await machine.node?.read(\.stay.summary.digest))
             }
             return digests.count == 1
         }

@@ -201,7 +201,7 @@ actor Agent {
                 ).shared
             } else {
                 session = try await node.createRoom(named: "lab", policy: policy).shared
-                await emit(.created(ticket: node.roomTicket))
+                await emit(.created(ticket: node.read(\.rooms.ticket)))
             }
         } catch {
             return emit(.failed("cannot enter the room: \(error)"))
@@ -319,7 +319,7 @@ actor Agent {
             .state(
                 numbers: numbers,
                 conflicts: conflicts,
-                digest: node.stateDigest?.description ?? ""
+                digest: node.read(\.stay.summary.digest)?.description ?? ""
             )
         )
     }

@@ -1,0 +1,66 @@
+import MeshEngine
+import MeshSession
+import MeshWire
+
+/// The facts that the components of one stay in a room share.
+///
+/// Once the stay is over it shows no state, so that its components cannot act on a later room.
+final class RoomContext {
+    let port: any EnginePort
+    /// Tells this stay's messages from those of the node's other stays.
+    let number: UInt64
+    /// The last view that was delivered.
+    private(set) var view: ViewSummary?
+    /// Whether the engine has reported that the node is in the room.
+    private(set) var isJoined: Bool = false
+    private(set) var isOver: Bool = false
+    /// The running attempt to join the shared session, for which that session's operations wait.
+    var sharedJoin: Task<Void, Never>?
+    /// The name that was given or stored, until the room's state has one.
+    var givenName: String = ""
+    /// The leader limits these requests for each node, across all sessions.
+    var journalLimiter: TokenBucket = TokenBucket(CommandType.journalPace)
+    var stateLimiter: TokenBucket = TokenBucket(CommandType.statePace)
+
+    init(port: any EnginePort, number: UInt64) {
+        self.port = port
+        self.number = number
+    }
+
+    var state: RoomState? { isOver ? nil : port.room }
+    /// Whether the node is running and in the room.
+    var isMember: Bool { isJoined && !port.isStopping }
+    var usableView: ViewSummary? { view?.isUsable == true ? view : nil }
+
+    /// What the room's founder wrote into the shared session, or else the given name.
+    var name: String {
+        state?.session(.shared).flatMap { String(validating: $0.activity.payload, as: UTF8.self) }
+            ?? givenName
+    }
+
+    /// Throws unless the stay goes on.
+    func require() throws(HuddleError) {
+        guard !port.isStopping else { throw .stopped }
+        guard !isOver else { throw .membershipEnded }
+    }
+
+    /// Waits for the running attempt to join the shared session, if `session` is that one.
+    func waitForJoin(of session: SessionID) async {
+        if session == .shared { await sharedJoin?.value }
+    }
+
+    /// Copies the name out of the room's state, which is gone by the time the node learns of its removal.
+    func rememberName() { if !name.isEmpty { givenName = name } }
+
+    func didReach(_ phase: RoomPhase) {
+        assert(!isOver || port.isStopping)
+        isJoined = phase == .joined
+    }
+
+    func install(_ view: ViewSummary) { self.view = view }
+
+    func end() {
+        isOver = true
+        view = nil
+    }
+}
