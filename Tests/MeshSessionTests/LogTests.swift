@@ -130,7 +130,7 @@ import Testing
         )
     }
 
-    @Test("while the lead is away who stands in for it answers, and it again once it is back")
+    @Test("while the lead is away who stands in for it answers, and it again once it takes over")
     func standIn() {
         var bench = Bench.joined()
         let (a, b) = (bench.id(Bench.a), bench.id(Bench.b))
@@ -139,6 +139,8 @@ import Testing
         #expect(bench.current?.arbiter == b)
         bench.apply(Self.answer(1, to: move, in: bench), by: Bench.b)
         bench.install([Bench.a, Bench.b, Bench.c])
+        #expect(bench.current?.arbiter == b)
+        bench.apply(.takeLead, by: Bench.a)
         #expect(bench.current?.arbiter == a)
         #expect(
             bench.apply(Self.answer(2, to: move, in: bench), by: Bench.a) == .refused(.moveDecided)

@@ -26,6 +26,9 @@ extension RulesVersion {
     /// The cost of a state machine's backlog beyond which the application of a merge dropped commands.
     var mergedBacklogBytes: Int? { mergesLosslessly ? nil : 3 << 20 }
 
+    /// Whether a host keeps its role when a participant returns.
+    var keepsHosts: Bool { self >= .lastingHosts }
+
     private static let initialLimits: StateLimits = StateLimits(
         keys: 1024,
         sessionBytes: 1 << 20,

@@ -43,6 +43,10 @@ package struct RoomSession: Hashable, Sendable {
     /// What is on: items, who is where, what comes next.
     package internal(set) var playback = PlaybackState()
     var writes: WriteHistory = WriteHistory()
+    /// The host that keeps its role although a participant with a better claim has returned.
+    ///
+    /// It counts only while that participant is present and runs a program; see ``arbiter``.
+    var incumbent: ParticipantID?
 
     init(id: SessionID, initiator: ProcessID, startedAt: Position, blueprint: SessionBlueprint) {
         self.id = id
@@ -126,6 +130,8 @@ package struct Participant: Hashable, Sendable {
     package internal(set) var decidedMove: UInt64 = 0
     /// Whether it is in the session only for clients, which cannot act as the host.
     package internal(set) var declinesHosting: Bool = false
+
+    var canHost: Bool { isPresent && !declinesHosting }
 
     /// The identifier of the participant that a join command makes (`30-consensus.md` §12).
     ///

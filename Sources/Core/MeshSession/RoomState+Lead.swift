@@ -12,6 +12,7 @@ extension RoomState {
         guard let heir = session.participant(target) else { throw .noSuchParticipant(target) }
         guard heir.isPresent else { throw .participantAway(target) }
         sessions[index].isLeadReserved = false
+        dismissIncumbent(sessionAt: index)
         setLead(target, sessionAt: index, .given)
     }
 
@@ -27,6 +28,7 @@ extension RoomState {
             throw .notLead(holder: session.lead)
         case .fixed, .switchable:
             sessions[index].isLeadReserved = false
+            dismissIncumbent(sessionAt: index)
             setLead(caller.id, sessionAt: index, .taken)
         }
     }
@@ -42,6 +44,12 @@ extension RoomState {
         case .fixed, .switchable:
             if sessions[index].lead == nil { setLead(caller.id, sessionAt: index, .mode) }
         }
+    }
+
+    /// Makes the lead the host again; that is a change even if the lead stays who it was.
+    private mutating func dismissIncumbent(sessionAt index: Int) {
+        guard sessions[index].incumbent.take() != nil else { return }
+        events.append(.sessionChanged(sessions[index].id))
     }
 
     /// The initiator has come: the lead is its own, whoever was faster, unless people have decided.
@@ -84,6 +92,7 @@ extension RoomState {
             preconditionFailure("a participant that is removed is there: \(id)")
         }
         let participant = sessions[index].participants.remove(at: place)
+        if sessions[index].incumbent == id { sessions[index].incumbent = nil }
         sessions[index].clearSeats()
         removeEphemeralValues(of: id, sessionAt: index)
         if reason == .processLeft || reason == .expired, sessions[index].lifetime == .untilEmpty,

@@ -1,15 +1,16 @@
 package import MeshWire
 
 extension RoomSession {
-    /// The participant that decides moves: the lead, or while that is away the present one that joined
-    /// first; `nil` in a session without a lead.
+    /// The host, which decides moves; `nil` in a session without a lead.
     ///
-    /// Those that decline the role come last.
+    /// It is the ``incumbent``, else the lead, else the present participant that joined first. Those that
+    /// decline the role come last.
     package var arbiter: ParticipantID? {
         guard let lead else { return nil }
+        if let incumbent, participant(incumbent)?.canHost == true { return incumbent }
         let holder: Participant? = participant(lead).flatMap { $0.isPresent ? $0 : nil }
         if holder?.declinesHosting == false { return lead }
-        return participants.first { $0.isPresent && !$0.declinesHosting }?.id ?? holder?.id
+        return participants.first(where: \.canHost)?.id ?? holder?.id
             ?? successor
     }
 

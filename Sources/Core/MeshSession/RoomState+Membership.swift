@@ -68,6 +68,14 @@ extension RoomState {
             guard let place = participants.firstIndex(where: { $0.process == process }) else {
                 continue
             }
+            if isPresent, rules.keepsHosts {
+                sessions[index].incumbent = sessions[index].arbiter.flatMap(
+                    sessions[index].participant
+                )
+                .flatMap { $0.canHost ? $0.id : nil }
+            } else if sessions[index].incumbent == participants[place].id {
+                sessions[index].incumbent = nil
+            }
             sessions[index].participants[place].isPresent = isPresent
             let id = sessions[index].id
             let participant = sessions[index].participants[place]

@@ -19,6 +19,7 @@
 //                              and hasMachine u8 before the log (see OrderedLog)
 //   written:                   bit 6 of lifetime adds isFinal u8 to each value, and at the end
 //                              the history of its writes (see WriteHistory)
+//   incumbent:                 bit 5 of lifetime adds the host that keeps its role, 16, after the lead
 //   content                0 bytes: blob | 1 counter: i64 | 2 set: blobs, sorted
 //   conflicts, sorted (see Conflict+Coding.swift); none from version 4 of the rules on, which pages them
 //   unlisted u32
@@ -234,6 +235,8 @@ extension RoomSession {
     private static let extendedFlag: UInt8 = 0x80
     /// Marks the encoding of a session that has a ``WriteHistory``.
     private static let writtenFlag: UInt8 = 0x40
+    /// Marks the encoding of a session that has an ``incumbent``.
+    private static let incumbentFlag: UInt8 = 0x20
 
     private var isExtended: Bool { log.machine != nil || !hostDecliners.isEmpty }
 
@@ -244,12 +247,13 @@ extension RoomSession {
         writer.write(startedAt)
         let isWritten: Bool = writes != WriteHistory()
         let flags: UInt8 = (isExtended ? Self.extendedFlag : 0) | (isWritten ? Self.writtenFlag : 0)
-        writer.write(lifetime.rawValue | flags)
+        writer.write(lifetime.rawValue | flags | (incumbent == nil ? 0 : Self.incumbentFlag))
         writer.write(activity)
         writer.write(options)
         writer.write(leadMode.rawValue)
         writer.writeString(slot)
         writer.write(lead ?? .zero)
+        if let incumbent { writer.write(incumbent) }
         writer.write(flag: isLeadReserved)
         writer.write(nextNumber)
         writer.writeCount(bans.count)
@@ -292,9 +296,8 @@ extension RoomSession {
         let flags: UInt8 = try reader.read()
         let isExtended: Bool = flags & Self.extendedFlag != 0
         let isWritten: Bool = flags & Self.writtenFlag != 0
-        guard
-            let lifetime = SessionLifetime(rawValue: flags & ~Self.extendedFlag & ~Self.writtenFlag)
-        else {
+        let markers: UInt8 = Self.extendedFlag | Self.writtenFlag | Self.incumbentFlag
+        guard let lifetime = SessionLifetime(rawValue: flags & ~markers) else {
             throw .invalid(at: reader.offset - 1)
         }
         let activity = try reader.readActivity()
@@ -315,6 +318,7 @@ extension RoomSession {
         self.init(id: id, initiator: initiator, startedAt: startedAt, blueprint: blueprint)
         let lead: ParticipantID = try reader.read()
         self.lead = lead == .zero ? nil : lead
+        if flags & Self.incumbentFlag != 0 { incumbent = try reader.read() as ParticipantID }
         isLeadReserved = try reader.readFlag()
         nextNumber = try reader.read()
         for _ in 0..<(try reader.readCount(limit: SessionLimits.bans)) {

@@ -109,9 +109,10 @@ struct ArbiterTests {
         for ledger in room.ledgers { #expect(await ledger.payloads == [[0, 1]]) }
         #expect(await room.ledgers[0].asked == [[0, 1]])
         #expect(await room.ledgers[1].asked == [[0, 1]])
-        // The lead decides again.
+        // Its successor goes on deciding.
         try await mover.run { try await session.arbiter.propose([1, 1]) }
-        #expect(await room.ledgers[0].asked == [[0, 1], [1, 1]])
+        #expect(await room.ledgers[0].asked == [[0, 1]])
+        #expect(await room.ledgers[1].asked == [[0, 1], [1, 1]])
     }
 
     @Test("the lead that hands over leaves what waits to the next")

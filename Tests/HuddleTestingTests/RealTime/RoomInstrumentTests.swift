@@ -29,7 +29,9 @@ struct RoomInstrumentTests {
         #expect(reader.drain().map(\.host?.name) == (cutOff == 0 ? ["m0"] : ["m0", "m2"]))
         #expect(await room.sessions[1].host?.name == (cutOff == 0 ? "m1" : "m0"))
         try await room.heal()
-        for session in room.sessions { #expect(await session.host?.name == "m0") }
+        for session in room.sessions {
+            #expect(await session.host?.name == (cutOff == 0 ? "m1" : "m0"))
+        }
     }
 
     @Test("link statistics follow the network")

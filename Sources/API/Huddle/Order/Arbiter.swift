@@ -7,7 +7,7 @@ import MeshWire
 ///
 /// A participant proposes a move; the program of the lead accepts it with a result, which stands in the
 /// session's ``SessionLog`` for all, or refuses it. Every program that may get the lead registers how it
-/// decides. While the lead is away the present participant that joined first decides.
+/// decides. The one that decides is the session's ``Session/host``, which is the lead until that is away.
 ///
 /// A move that the lead did not answer is handed to whoever has the lead then, under the same name, and an
 /// answer counts only if there is none yet: of each move there is one answer at most, also when the

@@ -9,8 +9,8 @@ public struct HostChange: Hashable, Sendable {
 extension Session {
     /// The participant that all connected participants regard as being in charge.
     ///
-    /// It is the ``lead``, or the longest-present participant while the lead is away, so a crashed
-    /// host is replaced within the room's failover time. Each side of a partition has its own host.
+    /// At first it is the ``lead``. A host that crashes or is cut off is replaced within the room's failover
+    /// time, and does not get the role back when it returns. Each side of a partition has its own host.
     public var host: Participant? {
         get async { await handle.read(\.host.current.host) }
     }

@@ -1,6 +1,5 @@
 extension Session {
-    /// Hands the state to participants that ask for it while this node's has the lead, or is the present one
-    /// that joined first while the lead is away.
+    /// Hands the state to participants that ask for it while this node's participant is the ``host``.
     ///
     /// `body` is called at a moment at which this node's readers of reliable channels have taken all that
     /// the others sent before the request, and get nothing more until it returns; so a program that has
@@ -14,7 +13,7 @@ extension Session {
         await handle.read { $0.state.setProvider(body) }
     }
 
-    /// Asks the participant that has the lead, or stands in for it, for the session's state.
+    /// Asks the ``host`` for the session's state.
     ///
     /// Call it after ``join()`` and before anything is read or sent. Reliable messages that the state
     /// contains are skipped, and all others can be read once this returns. Fast messages are unaffected.
