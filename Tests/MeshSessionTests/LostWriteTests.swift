@@ -75,6 +75,12 @@ import Testing
         for number: UInt8 in 20..<(largeValues == 0 ? 35 : 22) {
             try start(number, in: &split.winner, by: Bench.a, values: largeValues == 0 ? 1 : 2080)
         }
+        for number in 16..<UInt64(largeValues == 0 ? Limits.sessions : 16) {
+            split.winner.apply(
+                .startSession(.init(activity: .chess)),
+                session: SessionID(words: (number, 1))
+            )
+        }
         try start(50, in: &split.loser, by: Bench.c, values: largeValues + 1)
         #expect(listed(try split.merge().room) == Array(repeating: 50, count: largeValues + 1))
     }

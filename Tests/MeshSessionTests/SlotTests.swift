@@ -123,10 +123,10 @@ import Testing
 
     @Test("a full room takes a session that replaces another") func full() {
         var bench = Self.running()
-        for index in 1..<UInt8(Limits.sessions) {
+        for index in 1..<UInt64(Limits.sessions) {
             bench.apply(
                 .startSession(Self.blueprint(slot: "")),
-                session: SessionID(Array(repeating: 100 + index, count: 16)) ?? .zero
+                session: SessionID(words: (index, 1))
             )
         }
         let one = bench.apply(

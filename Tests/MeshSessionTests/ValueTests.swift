@@ -189,15 +189,15 @@ import Testing
         let again = bench.apply(.add(key: "7", amount: 1))
         #expect(again.isAccepted, "a key that is there can still change")
 
-        for number: UInt8 in 1...15 {
-            let id = SessionID(Array(repeating: number + 100, count: 16)) ?? .zero
+        for number: UInt64 in 1...255 {
+            let id = SessionID(words: (number, 1))
             bench.apply(.startSession(SessionBlueprint(activity: .chess)), session: id)
         }
         let sessions = bench.apply(
             .startSession(SessionBlueprint(activity: .chess)),
             session: Bench.other
         )
-        #expect(sessions == .refused(.full(.sessions, limit: 16)))
+        #expect(sessions == .refused(.full(.sessions, limit: 256)))
     }
 
     @Test("the bytes of a session and of the room are bounded in old logs too") func bytes() throws

@@ -28,6 +28,7 @@ extension RulesVersion {
 
     /// Whether a host keeps its role when a participant returns.
     var keepsHosts: Bool { self >= .lastingHosts }
+    var sessionLimit: Int { self >= .lastingHosts ? Limits.sessions : 16 }
 
     private static let initialLimits: StateLimits = StateLimits(
         keys: 1024,

@@ -201,8 +201,8 @@ extension RoomState {
             }
             try require(running.options.replacing, of: origin, sessionAt: holder)
         }
-        guard sessions.count - (holder == nil ? 0 : 1) < Limits.sessions else {
-            throw .full(.sessions, limit: Limits.sessions)
+        guard sessions.count - (holder == nil ? 0 : 1) < rules.sessionLimit else {
+            throw .full(.sessions, limit: rules.sessionLimit)
         }
         let freed = holder.map { sessions[$0].byteCount } ?? 0
         try requireRoom(forBytes: blueprint.activity.byteCount - freed)

@@ -21,7 +21,7 @@ public enum Limits {
     /// Bytes of a control message, header included (`30-consensus.md` §4).
     public static let controlBytes = 1100
     /// Sessions of a room, participants of a session (`30-consensus.md` §12).
-    public static let sessions = 16
+    public static let sessions = 256
     /// Participants of a session.
     public static let participants = 64
     /// Keys of a session's values.

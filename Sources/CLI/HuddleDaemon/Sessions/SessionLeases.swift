@@ -4,7 +4,7 @@ import MeshWire
 
 /// Counts the uses of the sessions that this node has joined only to publish or to subscribe.
 ///
-/// It stays in an unused one while the room has space, so that the next command need not join again.
+/// It stays in an unused one while the room has few sessions, so that the next command need not join again.
 actor SessionLeases: LoopActor {
     private struct Lease {
         let session: Session
@@ -12,8 +12,8 @@ actor SessionLeases: LoopActor {
         var leaving: Task<Void, Never>?
     }
 
-    /// With more sessions than this in the room, the unused ones are left.
-    private static let crowdedCount: Int = Limits.sessions / 2
+    /// With more sessions than this in the room, the unused ones are left; each makes every write a little slower.
+    private static let crowdedCount: Int = 8
 
     nonisolated let loop: EventLoop
     private let node: Node

@@ -103,7 +103,7 @@ extension RoomState {
     /// A session of the losing branch, with those of its participants whose processes are known here.
     private mutating func bring(_ session: RoomSession, at position: Position) {
         guard sessionIndex(session.id) == nil, slotIndex(session.slot) == nil,
-            sessions.count < Limits.sessions,
+            sessions.count < rules.sessionLimit,
             limits.spaceForOtherData(in: sessions + [session]) >= 0
         else { return }
         var session = session
