@@ -26,7 +26,7 @@ struct AudienceTests {
             }
         }
 
-        func offer(_ path: String, to recipients: [Member]) async throws -> Huddle.Attachment {
+        func offer(_ path: String, to recipients: [Member]) async throws -> JournalAttachment {
             let keys = recipients.map(\.participant.node.id)
             return try await participant.run { [sharing] in
                 let source = try FileSource(FilePath(path))
@@ -35,13 +35,13 @@ struct AudienceTests {
             }
         }
 
-        func add(_ entry: JournalEntry) async throws -> Huddle.Attachment {
+        func add(_ entry: JournalEntry) async throws -> JournalAttachment {
             try await participant.run { [sharing] in
                 try await sharing.session.handle.perform { try await $0.journal.submit([entry])[0] }
             }
         }
 
-        func load(_ file: Huddle.Attachment, asMetadata: Bool = false) async throws -> [UInt8] {
+        func load(_ file: JournalAttachment, asMetadata: Bool = false) async throws -> [UInt8] {
             try await participant.run(within: .seconds(120)) { [sharing] in
                 let journal = sharing.session.journal
                 if asMetadata { return try await journal.metadata(of: file) }

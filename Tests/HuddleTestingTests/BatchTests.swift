@@ -121,7 +121,7 @@ struct BatchTests {
         }
         try await participants[0].run(within: .seconds(60)) {
             for number in 0..<1500 {
-                let confirm: Huddle.Confirmation = number % 100 == 99 ? .delivered : .accepted
+                let confirm: SendConfirmation = number % 100 == 99 ? .delivered : .accepted
                 try await session.send(
                     [UInt8(number >> 8), UInt8(number & 255)],
                     on: "x",

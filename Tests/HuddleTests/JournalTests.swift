@@ -35,7 +35,7 @@ struct JournalTests {
         }
 
         /// Waits until the second has heard of an attachment, which may be after the first has its answer.
-        func awaitNews(of added: Huddle.Attachment) async {
+        func awaitNews(of added: JournalAttachment) async {
             for await all in await yours.journal.attachments where all.contains(added) { return }
         }
 
@@ -222,7 +222,7 @@ struct JournalTests {
         )
         try await pair.mine.handle.submit(.addAttachment(liar))
         var sets = await pair.yours.journal.attachments.makeAsyncIterator()
-        var all: [Huddle.Attachment] = []
+        var all: [JournalAttachment] = []
         while all.count < 2 { all = try #require(await sets.next()) }
         #expect(try await pair.yours.journal.load(all[0]).value.size == 100_000)
         await #expect(throws: JournalError.badManifest) {
@@ -249,7 +249,7 @@ struct JournalTests {
         )
         try await pair.mine.handle.submit(.addAttachment(nobody))
         var sets = await pair.yours.journal.attachments.makeAsyncIterator()
-        var all: [Huddle.Attachment] = []
+        var all: [JournalAttachment] = []
         while all.count < 2 { all = try #require(await sets.next()) }
         let load = pair.yours.journal.load(all[1])
         for await progress in load where progress.phase == .blocked { break }

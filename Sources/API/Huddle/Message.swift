@@ -115,7 +115,7 @@ public enum MessagePriority: Hashable, Sendable {
 }
 
 /// What a reliable send waits for.
-public enum Confirmation: Hashable, Sendable {
+public enum SendConfirmation: Hashable, Sendable {
     /// Space in every recipient's send buffer; later failures go to ``Session/deliveryFailures``.
     ///
     /// One that has been silent for a second is not waited for: what it misses stands in a backlog.

@@ -133,7 +133,7 @@ public final class Session: Identifiable, Sendable {
         _ payload: [UInt8],
         on channel: String = "",
         to recipients: MessageRecipients = .all,
-        confirm: Confirmation = .delivered,
+        confirm: SendConfirmation = .delivered,
         deadline: Duration? = nil,
         priority: MessagePriority = .normal
     ) async throws(MessengerError) {
@@ -191,7 +191,7 @@ public final class Session: Identifiable, Sendable {
         _ payloads: PayloadList,
         _ channel: String,
         _ recipients: MessageRecipients,
-        _ confirm: Confirmation,
+        _ confirm: SendConfirmation,
         _ deadline: Duration?,
         _ priority: MessagePriority
     ) -> OutboundMessage {
@@ -224,7 +224,7 @@ public final class Session: Identifiable, Sendable {
         contentsOf payloads: [[UInt8]],
         on channel: String = "",
         to recipients: MessageRecipients = .all,
-        confirm: Confirmation = .delivered,
+        confirm: SendConfirmation = .delivered,
         deadline: Duration? = nil,
         priority: MessagePriority = .normal
     ) async throws(MessengerError) {

@@ -111,7 +111,7 @@ public final class GroupSessionJournal: Sendable {
 
     /// Something in the journal.
     public struct Attachment: Identifiable, Sendable {
-        let inner: Huddle.Attachment
+        let inner: JournalAttachment
         let core: SessionCore
 
         /// The same on every node.
@@ -181,7 +181,7 @@ public final class GroupSessionJournal: Sendable {
         /// One subscriber's sets.
         public struct Iterator: AsyncIteratorProtocol {
             let core: SessionCore
-            private var inner: MailboxSequence<[Huddle.Attachment]>.Iterator?
+            private var inner: MailboxSequence<[JournalAttachment]>.Iterator?
 
             init(core: SessionCore) {
                 self.core = core

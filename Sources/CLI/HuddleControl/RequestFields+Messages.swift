@@ -5,10 +5,11 @@ import HuddleClient
 extension RequestFields {
     mutating func publish(_ payloads: [[UInt8]]) -> MessageRequest.Publish {
         var request: MessageRequest.Publish = .init(Publication(content(payloads), on: channel()))
-        let levels: KeyValuePairs<String, Confirmation> = [
+        let levels: KeyValuePairs<String, SendConfirmation> = [
             "accepted": .accepted, "delivered": .delivered, "processed": .processed,
         ]
-        let level: Confirmation? = value("confirm", "accepted, delivered or processed") { field in
+        let level: SendConfirmation? = value("confirm", "accepted, delivered or processed") {
+            field in
             levels.first { $0.key == field.text }?.value
         }
         let mode: DeliveryMode = lane()

@@ -112,7 +112,7 @@ package actor Daemon: LoopActor {
     }
 
     /// Returns the offer with an ID, and the session through which it can be fetched.
-    package func offer(_ id: String) async throws -> (Attachment, FileSharing) {
+    package func offer(_ id: String) async throws -> (JournalAttachment, FileSharing) {
         try await services.files.offer(id)
     }
 

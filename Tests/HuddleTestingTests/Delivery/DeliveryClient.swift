@@ -89,7 +89,7 @@ final class DeliveryClient {
         _ count: Int,
         size: Int = 2,
         on channel: String = "",
-        confirm: Huddle.Confirmation = .delivered
+        confirm: SendConfirmation = .delivered
     ) async {
         for _ in 0..<count {
             let (number, payload): (Int, [UInt8]) = nextMessage(size: size)

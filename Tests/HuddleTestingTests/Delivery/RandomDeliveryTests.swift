@@ -157,7 +157,7 @@ private final class Workload {
                 guard !own.hasLeft, audience.contains(own.id) else { return }
                 let largeSize: Int = client.group == nil ? 2_200_000 : 250_000
                 let size: Int = random(150) == 0 ? largeSize : pick([2, 2, 60, 900, 5000])
-                let confirm: Huddle.Confirmation = pick([
+                let confirm: SendConfirmation = pick([
                     .accepted, .accepted, .delivered, .processed,
                 ])
                 own.sends.append(audience)

@@ -102,9 +102,9 @@ struct ReaderDeliveryTests {
 
     @Test(
         "a send that is cancelled on its way reports an unknown outcome and still arrives",
-        arguments: [Huddle.Confirmation.delivered, .processed]
+        arguments: [SendConfirmation.delivered, .processed]
     )
-    func cancelledSend(confirm: Huddle.Confirmation) async throws {
+    func cancelledSend(confirm: SendConfirmation) async throws {
         let room: DeliveryFixture = try await .init(.session)
         try room.setLink("delay 100ms", from: room.sender, to: room.recipient)
         try await room.sender.start { sender in

@@ -134,7 +134,7 @@ final class APIUser {
     func send(
         from stay: APIModel.Stay,
         to recipient: APIModel.Stay,
-        confirm: Huddle.Confirmation,
+        confirm: SendConfirmation,
         bytes: Int,
         after key: Int? = nil
     ) async -> Int? {

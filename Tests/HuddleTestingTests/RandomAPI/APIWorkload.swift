@@ -93,7 +93,7 @@ final class APIWorkload {
         switch draw(0...99) {
         case 0..<35:
             guard let stay, let recipient else { return }
-            let confirm = pick([Huddle.Confirmation.accepted, .delivered, .processed]) ?? .accepted
+            let confirm = pick([SendConfirmation.accepted, .delivered, .processed]) ?? .accepted
             let bytes = pick([0, 0, 0, 3000, 60_000]) ?? 0
             try await start("send", as: user) {
                 _ = await user.send(from: stay, to: recipient, confirm: confirm, bytes: bytes)

@@ -4,7 +4,7 @@ import MeshWire
 
 /// An attachment that is fetched as it is read.
 package struct ContentStream: Sendable {
-    package let attachment: Attachment
+    package let attachment: JournalAttachment
     /// A cache, or the source if this node serves the same bytes.
     let storage: any ChunkStorage
     /// The number of chunks that are fetched from the read position on.

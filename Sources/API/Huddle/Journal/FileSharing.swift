@@ -46,7 +46,7 @@ package struct FileSharing: Sendable {
     }
 
     /// The attachments that this node may have, now and after each change.
-    package func attachments() async -> some AsyncSequence<[Attachment], Never> & Sendable {
+    package func attachments() async -> some AsyncSequence<[JournalAttachment], Never> & Sendable {
         await handle.read { $0.journal.subscribeToLists() }
             .map { [id = node.id] in
                 $0.filter { $0.recipients.isEmpty || $0.recipients.contains(id) }
@@ -84,7 +84,7 @@ package struct FileSharing: Sendable {
     }
 
     /// Offers all drafts or none, and serves their sources from where they are.
-    package func offer(_ drafts: [Draft]) async throws(JournalError) -> [Attachment] {
+    package func offer(_ drafts: [Draft]) async throws(JournalError) -> [JournalAttachment] {
         try await handle.perform { hub throws(JournalError) in
             try await hub.journal.offer(drafts.map { ($0.entry, $0.tree, $0.source) })
         }
@@ -93,12 +93,14 @@ package struct FileSharing: Sendable {
     /// Makes the offers again that ended with their session while this node was stopped.
     ///
     /// After an error, the next call or start continues with the remaining ones.
-    package func restoreOffers(where isWanted: (Attachment) -> Bool) async throws(JournalError) {
+    package func restoreOffers(
+        where isWanted: (JournalAttachment) -> Bool
+    ) async throws(JournalError) {
         let lost: [JournalRecord]? = await handle.stay.read { stay in
             stay.hubs[session.id].context.state.flatMap { stay.formerOffers?.lost(by: $0) }
         }
         guard let lost else { return }
-        for record in lost where isWanted(Attachment(record, of: session.id)) {
+        for record in lost where isWanted(JournalAttachment(record, of: session.id)) {
             _ = try await handle.perform { hub throws(JournalError) in
                 try await hub.journal.submit([record.entry])
             }
@@ -107,7 +109,7 @@ package struct FileSharing: Sendable {
     }
 
     /// Removes offers, and waits long enough for the next removal to be within the leader's limit.
-    package func withdraw(_ attachments: [Attachment]) async throws(JournalError) {
+    package func withdraw(_ attachments: [JournalAttachment]) async throws(JournalError) {
         try await handle.perform { hub throws(JournalError) in
             try await hub.journal.submitRemoval(of: attachments.map(\.id))
         }
@@ -118,7 +120,7 @@ package struct FileSharing: Sendable {
     ///
     /// It continues an earlier download, and waits for as long as nobody has the missing chunks.
     package func download(
-        _ attachment: Attachment,
+        _ attachment: JournalAttachment,
         into folder: FilePath,
         mayRetry: Bool = true,
         progress: @escaping @Sendable (TransferProgress) -> Void
@@ -162,7 +164,7 @@ package struct FileSharing: Sendable {
     }
 
     /// Where a download is until it is complete; nodes that share a folder have different ones.
-    package func partPath(of attachment: Attachment, in folder: FilePath) -> FilePath {
+    package func partPath(of attachment: JournalAttachment, in folder: FilePath) -> FilePath {
         folder
             / FilePath(
                 ".huddle-\(String(attachment.content.words.0 ^ node.id.words.0, radix: 16)).part"
@@ -170,7 +172,7 @@ package struct FileSharing: Sendable {
     }
 
     /// Whether this node or a connected one has all of an attachment, or its sender is present.
-    package func isAvailable(_ attachment: Attachment) async -> Bool {
+    package func isAvailable(_ attachment: JournalAttachment) async -> Bool {
         await handle.read { hub in
             hub.context.port.holding(attachment.content) == .all
                 || hub.context.port.holderCount(of: attachment.content) > 0
@@ -181,13 +183,13 @@ package struct FileSharing: Sendable {
     }
 
     /// Whether this node serves an attachment from a file that it has verified.
-    package func isServing(_ attachment: Attachment) async -> Bool {
+    package func isServing(_ attachment: JournalAttachment) async -> Bool {
         await node.read { $0.contents.isServing(attachment.content) }
     }
 
     /// Serves an attachment again after a restart, if the source still has its content.
     package func serve(
-        _ attachment: Attachment,
+        _ attachment: JournalAttachment,
         from source: FileSource
     ) async throws(ContentSourceError) {
         guard source.shape.size == attachment.size,
@@ -207,7 +209,7 @@ package struct FileSharing: Sendable {
     ///
     /// Streams of the same bytes share the cache of the first, which has at most `capacity` bytes.
     package func stream(
-        _ attachment: Attachment,
+        _ attachment: JournalAttachment,
         capacity: Int,
         readAhead: Int,
         isInMemory: Bool = false
@@ -230,7 +232,7 @@ package struct FileSharing: Sendable {
     }
 
     /// Why this node has stopped fetching or serving an attachment, if its storage failed.
-    package func failure(of attachment: Attachment) async -> ContentSourceError? {
+    package func failure(of attachment: JournalAttachment) async -> ContentSourceError? {
         await failures[attachment.content]
     }
 
@@ -239,7 +241,7 @@ package struct FileSharing: Sendable {
         get async { await node.read(\.contents.errors) }
     }
 
-    private func shape(_ attachment: Attachment) throws(JournalError) -> ContentShape {
+    private func shape(_ attachment: JournalAttachment) throws(JournalError) -> ContentShape {
         guard let shape = ContentShape(size: attachment.size) else { throw .badManifest }
         return shape
     }

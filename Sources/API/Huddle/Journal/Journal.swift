@@ -24,7 +24,7 @@ public struct Journal: Sendable {
     ///
     /// Also the changes of this node itself. Ends with this node's part in the session. A reader more than
     /// 64 changes behind loses the oldest.
-    public var attachments: MailboxSequence<[Attachment]> {
+    public var attachments: MailboxSequence<[JournalAttachment]> {
         get async {
             await keep()
             return await session.read { $0.journal.subscribeToLists() }
@@ -78,7 +78,7 @@ public struct Journal: Sendable {
     ///
     /// Throws `noHolder` after 30 s in which nobody in reach had any of them, `removed`, `badManifest`,
     /// `noSpace`, `unreadable`, `sessionInvalidated`, `cancelled`.
-    public func load(_ attachment: Attachment) -> Download {
+    public func load(_ attachment: JournalAttachment) -> Download {
         Transfer(journal: self, content: { $0.id }) { reporter throws(JournalError) in
             try await session.perform { hub throws(JournalError) in
                 try await hub.journal.load(attachment.content, of: attachment, reporter: reporter)
@@ -89,7 +89,7 @@ public struct Journal: Sendable {
     /// Gets what the application said about an attachment; at once if that is at most 1 KiB.
     ///
     /// Throws as ``load(_:)`` does.
-    public func metadata(of attachment: Attachment) async throws(JournalError) -> [UInt8] {
+    public func metadata(of attachment: JournalAttachment) async throws(JournalError) -> [UInt8] {
         guard attachment.metadataContent != .zero else { return attachment.metadata }
         let content = try await session.perform { hub throws(JournalError) in
             try await hub.journal.load(attachment.metadataContent, of: attachment, reporter: nil)
@@ -101,7 +101,7 @@ public struct Journal: Sendable {
     ///
     /// Throws `sessionInvalidated`, `tooFast`, `cancelled`, and `refused` unless ``Session/Options/mayRemove``
     /// lets this node.
-    public func remove(_ attachment: Attachment) async throws(JournalError) {
+    public func remove(_ attachment: JournalAttachment) async throws(JournalError) {
         try await session.perform { hub throws(JournalError) in
             try await hub.journal.remove(attachment.id)
         }

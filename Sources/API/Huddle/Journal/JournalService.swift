@@ -11,8 +11,8 @@ final class JournalService {
     private let contents: ContentStore
     private let session: SessionContext
     private let port: any EnginePort
-    private var attachments: [Attachment] = []
-    private var lists: Broadcast<[Attachment]> = Broadcast(capacity: 64)
+    private var attachments: [JournalAttachment] = []
+    private var lists: Broadcast<[JournalAttachment]> = Broadcast(capacity: 64)
     private var changes: Broadcast<JournalChange> = Broadcast(capacity: 4096)
     /// Set while ``attachments`` has changes that are not published: whether those are additions.
     private var unpublishedAreAdditions: Bool?
@@ -25,7 +25,7 @@ final class JournalService {
 
     // MARK: Readers
 
-    func subscribeToLists() -> MailboxSequence<[Attachment]> {
+    func subscribeToLists() -> MailboxSequence<[JournalAttachment]> {
         lists.subscribe(startingWith: session.isOver ? [] : [attachments])
     }
 
@@ -42,7 +42,7 @@ final class JournalService {
         type: String,
         metadata: [UInt8],
         reporter: TransferReporter
-    ) async throws(JournalError) -> Attachment {
+    ) async throws(JournalError) -> JournalAttachment {
         try requireParticipant()
         let metadataLimit: UInt64 = UInt64(Journal.metadataBytes)
         guard metadata.count <= metadataLimit else {
@@ -91,7 +91,7 @@ final class JournalService {
     /// Adds entries whose contents stay in the application's own storage, all or none.
     func offer(
         _ drafts: [(entry: JournalEntry, tree: ContentTree, source: FileSource)]
-    ) async throws(JournalError) -> [Attachment] {
+    ) async throws(JournalError) -> [JournalAttachment] {
         var entries: [JournalEntry] = []
         for (var entry, tree, source) in drafts {
             entry.id = port.newIdentifier()
@@ -103,7 +103,7 @@ final class JournalService {
     }
 
     /// Adds up to `SessionLimits.journalBatch` entries with one command.
-    func submit(_ entries: [JournalEntry]) async throws(JournalError) -> [Attachment] {
+    func submit(_ entries: [JournalEntry]) async throws(JournalError) -> [JournalAttachment] {
         try await waitForRateLimit()
         do {
             try await session.submit(
@@ -116,7 +116,7 @@ final class JournalService {
         let author: ParticipantID = try requireParticipant()
         return entries.map {
             let record = JournalRecord(entry: $0, author: author, node: port.process.nodeID)
-            return Attachment(record, of: session.id)
+            return JournalAttachment(record, of: session.id)
         }
     }
 
@@ -139,7 +139,7 @@ final class JournalService {
     /// Loads an attachment's content or its long metadata.
     func load(
         _ content: ContentID,
-        of attachment: Attachment,
+        of attachment: JournalAttachment,
         reporter: TransferReporter?
     ) async throws(JournalError) -> Content {
         try requireParticipant()
@@ -173,7 +173,7 @@ final class JournalService {
     // MARK: Events
 
     func didAdd(_ record: JournalRecord) {
-        let attachment: Attachment = Attachment(record, of: session.id)
+        let attachment: JournalAttachment = JournalAttachment(record, of: session.id)
         willChange(byAdding: true)
         attachments.append(attachment)
         changes.send(.added(attachment))

@@ -88,7 +88,7 @@ public struct Transfer<Value: Sendable>: AsyncSequence, Sendable {
 }
 
 /// An attachment that is added.
-public typealias Upload = Transfer<Attachment>
+public typealias Upload = Transfer<JournalAttachment>
 /// An attachment whose bytes are fetched.
 public typealias Download = Transfer<Content>
 

@@ -19,7 +19,7 @@ public struct MessageChannel<Payload: Codable & Sendable>: Sendable {
     public func send(
         _ value: Payload,
         to recipients: MessageRecipients = .all,
-        confirm: Confirmation = .delivered,
+        confirm: SendConfirmation = .delivered,
         deadline: Duration? = nil
     ) async throws(MessengerError) {
         let bytes: [UInt8] = try encode(value)

@@ -114,7 +114,7 @@ actor FileService: LoopActor {
     private func offer(
         _ drafts: [FileSharing.Draft],
         in sharing: FileSharing
-    ) async throws -> [Attachment] {
+    ) async throws -> [JournalAttachment] {
         do {
             return try await sharing.offer(drafts)
         } catch .quotaExceeded where drafts.count > 1 {
@@ -158,7 +158,7 @@ actor FileService: LoopActor {
         return FileList(files: tracker.offers.outcomes(of: ids ?? []) + files, hashing: hashing)
     }
 
-    func offer(_ text: String) async throws -> (Attachment, FileSharing) {
+    func offer(_ text: String) async throws -> (JournalAttachment, FileSharing) {
         (try tracker.offers.find(text).attachment, try await tracker.sharing(on: self))
     }
 

@@ -4,14 +4,14 @@ import MeshWire
 
 /// A file or folder that was sent to the room.
 struct Offer: Sendable {
-    let attachment: Attachment
+    let attachment: JournalAttachment
     /// The ID that users see, and the same as a number.
     let id: String
     let number: UInt32
     /// Includes all that a user has consented to, because the sender chooses the ID.
     let key: String
 
-    init(_ file: Attachment) {
+    init(_ file: JournalAttachment) {
         (attachment, number) = (file, UInt32(truncatingIfNeeded: file.id.words.0))
         id = String(String(file.id.words.0 | 1 << 63, radix: 16).suffix(8))
         key = "\(id) \(file.content.words) \(file.fileCount ?? -1) \(file.name)"
@@ -35,7 +35,7 @@ struct OfferList {
     private var history: [FileInfo] = []
 
     /// Replaces the offers, and returns the difference.
-    mutating func update(_ files: [Attachment]) -> (added: [Offer], removed: [Offer]) {
+    mutating func update(_ files: [JournalAttachment]) -> (added: [Offer], removed: [Offer]) {
         var known: [AttachmentID: Offer] = [:]
         for offer in current { known[offer.attachment.id] = offer }
         var added: [Offer] = []

@@ -240,7 +240,7 @@ final class OfferTracker {
     /// Withdraws the offers of removed members, and old finished ones once three quarters of a limit are used.
     private func prune(_ sharing: FileSharing, on owner: isolated any Actor) async {
         while !Task.isCancelled {
-            let batch: [Attachment] = await expendableOffers().prefix(FileSharing.batchLimit)
+            let batch: [JournalAttachment] = await expendableOffers().prefix(FileSharing.batchLimit)
                 .map(\.attachment)
             if !batch.isEmpty, (try? await sharing.withdraw(batch)) != nil { continue }
             _ = await pruning.wait()

@@ -10,7 +10,7 @@ package enum MessageRequest: Sendable {
         package var session: String = "room"
         /// Names or fingerprints; `nil` selects everybody.
         package var to: [String]?
-        package var confirmation: Confirmation = .delivered
+        package var confirmation: SendConfirmation = .delivered
         /// Whether a `receipt` event gives the outcomes that the response has left open.
         package var wantsReceipts: Bool = false
         /// Present for a call, whose response is the first reply.

@@ -22,8 +22,8 @@ package final class SharedFilms {
 
     private let sharing: FileSharing
 
-    private var offered: [Attachment] = []
-    private var streamed: [Attachment] = []
+    private var offered: [JournalAttachment] = []
+    private var streamed: [JournalAttachment] = []
     private var streams: [ContentStream] = []
 
     private var wasAvailable: Bool = true
@@ -67,19 +67,19 @@ package final class SharedFilms {
         }
     }
 
-    private var attachments: [Attachment] {
+    private var attachments: [JournalAttachment] {
         get async { await sharing.attachments().first { @Sendable _ in true } ?? [] }
     }
 
-    package func film(for item: ItemID) async -> Attachment? {
+    package func film(for item: ItemID) async -> JournalAttachment? {
         await attachments.last { $0.type == Self.filmType && $0.metadata == item.bytes }
     }
 
     /// Streams a film in place of the previous one; returns it, followed by its subtitles.
-    package func stream(_ film: Attachment) async throws -> [ContentStream] {
+    package func stream(_ film: JournalAttachment) async throws -> [ContentStream] {
         await closeStreams()
         var contents: Set<ContentID> = [film.content]
-        let subtitles: [Attachment] = await attachments.filter {
+        let subtitles: [JournalAttachment] = await attachments.filter {
             $0.type == Self.subtitleType && ($0.sender, $0.metadata) == (film.sender, film.metadata)
                 && $0.size <= Self.subtitleBytes && contents.insert($0.content).inserted
         }

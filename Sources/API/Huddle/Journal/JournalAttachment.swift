@@ -4,7 +4,7 @@ import MeshStore
 public import MeshWire
 
 /// Something that stands in a session's journal: bytes that every participant can have.
-public struct Attachment: Identifiable, Hashable, Sendable {
+public struct JournalAttachment: Identifiable, Hashable, Sendable {
     /// The same on every node, drawn by who added it.
     public let id: AttachmentID
     /// The session whose journal it stands in.
@@ -64,11 +64,11 @@ public enum AttachmentSource: Sendable {
 /// What changed in a journal.
 public enum JournalChange: Hashable, Sendable {
     /// An attachment was added.
-    case added(Attachment)
+    case added(JournalAttachment)
     /// An attachment was removed, for all.
     case removed(AttachmentID)
     /// Other nodes began or ceased to hold all of an attachment: so many do now, of those in reach.
-    case stateChanged(Attachment, holders: Int)
+    case stateChanged(JournalAttachment, holders: Int)
 }
 
 /// The bytes of an attachment, complete and verified, on this machine.
