@@ -35,6 +35,7 @@ final class FakePort: EnginePort, @unchecked Sendable {
 
     var room: RoomState? = RoomState(digest: digest, pageDigest: digest)
     var writesAreFinal = true
+    var isRecovering = false
     var transferProgress: CatchUpProgress?
     var connectedPrograms: [NodeID] = []
     var latestValues: [ParticipantID: [UInt8]] = [:]
@@ -153,7 +154,6 @@ final class FakePort: EnginePort, @unchecked Sendable {
     var roster: Roster? { nil }
     var policy: MeshConsensus.PartitionPolicy? { nil }
     var fenceRoom: UInt64? { 7 }
-    var isRecovering: Bool { false }
     var isStale: Bool { false }
     var missingQuorum: MissingQuorum? { nil }
     var owesPrimaryRole: Bool { false }

@@ -117,6 +117,21 @@ struct RoomComponentTests {
         #expect(node.stay.hubs[id].participants.info?.isLocallyInitiated == false)
     }
 
+    @Test("a restarted node opens a stored session at once, and its writes wait for the join")
+    func restarted() async throws {
+        let (node, hub) = try await FakeNode.playing()
+        try await hub.context.submit(put)
+        try await node.stay.sessions.leave(hub.context.id)
+        node.port.isRecovering = true
+        let before = node.port.commands.count
+        _ = try await node.stay.sessions.open("game")
+        #expect(hub.values.table?["k"] != nil && node.port.commands.count == before)
+        let write = Task { _ = try await hub.context.submit(put) }
+        node.port.isRecovering = false
+        try await write.value
+        #expect(hub.context.local != nil)
+    }
+
     @Test("an owed end waits for the primary side") func owed() async throws {
         let (node, hub) = try await FakeNode.playing()
         func hasEnd() -> Bool {

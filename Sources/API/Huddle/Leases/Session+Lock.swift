@@ -93,7 +93,9 @@ extension Session {
         let events: MailboxSequence<LockEvent> = status.events()
         let (room, holder): (UInt64, UInt64) = try await handle.stay.run {
             stay throws(HuddleError) in
-            try stay.locks.request(name, in: id, timeout: timeout, status: status)
+            // A request in the shared session waits by itself, and keeps its own timeout.
+            if id != .shared { await stay.context.waitForJoin(of: id) }
+            return try stay.locks.request(name, in: id, timeout: timeout, status: status)
         }
         var iterator: MailboxSequence<LockEvent>.Iterator = events.makeAsyncIterator()
         switch await iterator.next() {

@@ -55,6 +55,8 @@ final class MachineService {
             && session.room.view?.members.contains(where: \.isDurable) != true
         let view: ViewSummary? = lacksDisk ? nil : session.room.usableView
         let isJoined: Bool = state.participant(of: port.process) != nil
+        // A replica waits for a join that is under way as it does after a long partition.
+        let isJoining: Bool = session.room.joins[session.id] != nil
         return LogView(
             serial: port.takeRequest(),
             log: state.log,
@@ -62,7 +64,8 @@ final class MachineService {
             isPrimary: view?.isPrimary == true,
             lacksDisk: lacksDisk,
             writesAreFinal: port.writesAreFinal,
-            absence: isJoined ? nil : session.invalidation ?? .left
+            absence: isJoined
+                ? nil : isJoining ? .reconnectTimedOut(after: .zero) : session.invalidation ?? .left
         )
     }
 
@@ -85,6 +88,10 @@ final class MachineService {
 
     /// Returns a view whose log has a state machine, after starting one with `initial` if necessary.
     func open(with initial: MachineSnapshot) async throws(HuddleError) -> LogView {
+        // A stored state can be read before the join.
+        if session.room.joins[session.id] != nil, let view = try? view(), view.log.machine != nil {
+            return view
+        }
         await session.room.waitForJoin(of: session.id)
         while true {
             let view: LogView = try view()

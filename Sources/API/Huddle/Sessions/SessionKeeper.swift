@@ -41,6 +41,54 @@ package final class SessionKeeper {
         return id
     }
 
+    /// Opens a standing session for the application, also while a restarted node has no view yet.
+    ///
+    /// If the stored state has data of that session, it returns at once, and the join follows.
+    func open(_ name: String) async throws(HuddleError) -> SessionID {
+        guard port.isRecovering, name != SessionID.sharedName else {
+            return try await joinStanding(name)
+        }
+        try room.require()
+        let id: SessionID = SessionID(standing: name)
+        if let stored = room.state?.session(id),
+            stored.lifetime == .stored || stored.values.count > 0
+        {
+            joinLater(name)
+            return id
+        }
+        try await waitForView(until: .distantFuture)
+        return try await joinStanding(name)
+    }
+
+    private func joinLater(_ name: String) {
+        let id: SessionID = SessionID(standing: name)
+        guard room.joins[id] == nil else { return }
+        // Each attempt is bounded, because the session's operations wait for it.
+        let deadline: Instant = port.now + CommandRunner.timeout
+        room.joins[id] = port.spawn { _ in
+            var failure: HuddleError.Kind?
+            do throws(HuddleError) {
+                try await self.waitForView(until: deadline)
+                try await self.joinStanding(name)
+            } catch {
+                failure = error.kind
+            }
+            self.room.joins[id] = nil
+            if failure == .timedOut { self.joinLater(name) }
+        }
+    }
+
+    private func waitForView(until deadline: Instant) async throws(HuddleError) {
+        while port.isRecovering || room.usableView == nil {
+            try room.require()
+            guard !Task.isCancelled else { throw .cancelled }
+            guard port.now < deadline else {
+                throw HuddleError(.timedOut, "this node has no view yet")
+            }
+            await port.sleep(for: .milliseconds(20))
+        }
+    }
+
     /// Joins the standing session of this name, and starts it if necessary.
     @discardableResult
     func joinStanding(
@@ -180,7 +228,7 @@ package final class SessionKeeper {
 
     /// Whether a write to the shared session needs no join first.
     var isInShared: Bool {
-        room.isMember && !room.isOver && room.sharedJoin == nil
+        room.isMember && !room.isOver && room.joins[.shared] == nil
             && hubs[.shared].participants.owedCommand == nil && port.isParticipant(in: .shared)
     }
 
@@ -189,9 +237,9 @@ package final class SessionKeeper {
 
     /// Begins to join the shared session, unless that is done or under way.
     func joinShared() {
-        guard room.isMember, !hasJoinedShared, room.sharedJoin == nil else { return }
+        guard room.isMember, !hasJoinedShared, room.joins[.shared] == nil else { return }
         let view: ViewSummary? = room.view
-        room.sharedJoin = port.spawn { _ in await self.joinShared(in: view) }
+        room.joins[.shared] = port.spawn { _ in await self.joinShared(in: view) }
     }
 
     private func joinShared(in view: ViewSummary?) async {
@@ -200,7 +248,7 @@ package final class SessionKeeper {
             failure = error
         }
         guard !room.isOver else { return }
-        room.sharedJoin = nil
+        room.joins[.shared] = nil
         hasJoinedShared = failure == nil
         // After other failures, the next usable view brings another attempt.
         if failure?.kind == .timedOut || room.view != view { joinShared() }

@@ -14,8 +14,8 @@ final class RoomContext {
     /// Whether the engine has reported that the node is in the room.
     private(set) var isJoined: Bool = false
     private(set) var isOver: Bool = false
-    /// The running attempt to join the shared session, for which that session's operations wait.
-    var sharedJoin: Task<Void, Never>?
+    /// The attempts to join sessions whose handles are out already; their operations wait for these.
+    var joins: [SessionID: Task<Void, Never>] = [:]
     /// The name that was given or stored, until the room's state has one.
     var givenName: String = ""
     /// The leader limits these requests for each node, across all sessions.
@@ -44,9 +44,9 @@ final class RoomContext {
         guard !isOver else { throw .membershipEnded }
     }
 
-    /// Waits for the running attempt to join the shared session, if `session` is that one.
+    /// Waits for the running attempt to join a session, if there is one.
     func waitForJoin(of session: SessionID) async {
-        if session == .shared { await sharedJoin?.value }
+        if !joins.isEmpty { await joins[session]?.value }
     }
 
     /// Copies the name out of the room's state, which is gone by the time the node learns of its removal.

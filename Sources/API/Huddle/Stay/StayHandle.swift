@@ -103,7 +103,8 @@ struct SessionHandle: Sendable {
         }
         let sends: SendQueue = node.sends
         if stage == .accepted, sends.postInAdvance(message, in: key) { return }
-        if id == .shared, !sends.isOpen(key) {
+        // A messenger keeps its early sends in order by itself, which a suspension here would undo.
+        if post == nil || id == .shared, !sends.isOpen(key) {
             await stay.run { await $0.context.waitForJoin(of: id) }
         }
         // A messenger's send is never taken back.
