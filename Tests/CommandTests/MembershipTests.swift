@@ -81,6 +81,25 @@ struct MembershipTests {
         for node in [first, second, host] { await node.stop() }
     }
 
+    @Test(
+        "a program that only waits does not keep its node from joining a room",
+        arguments: [false, true]
+    )
+    func waitingProgram(isPlaying: Bool) async throws {
+        let friend = try Household(["ada"])
+        let home = try Home()
+        try home.shell("huddle up --detach --loopback")
+        let invite = try ControlClient(path: home.socket).ask(.openInvite(isForProgram: true))
+        let program = try await home.program(link: invite.decode(InviteInfo.self).link)
+        if isPlaying {
+            _ = try await program.room?.start("game")
+            try home.eventually("huddle sessions | grep game")
+        }
+        #expect(try (home.run("join", friend.link()).code == 0) == !isPlaying)
+        #expect(await (program.room == nil) == !isPlaying)
+        await program.stop()
+    }
+
     @Test("a known name with another key is reported until that key is verified")
     func sameName() throws {
         let room = try Household(["ada", "bob", "bob"])

@@ -139,14 +139,23 @@ actor RoomService: LoopActor {
 
     func noteUnused(_ room: String) { unusedRoom = room }
 
-    /// A room is in use if somebody ever entered it, an invitation is open, or it holds anything.
+    /// A room is in use if another machine has entered it, an invitation is open, or it holds anything.
+    ///
+    /// This machine's programs follow the node into its next room, so they count only once they are in a session.
     func isRoomUnused() async -> Bool {
-        guard let room = await node.room, room.name == unusedRoom,
-            await node.read(\.rooms.wasAlwaysAlone),
-            await node.read(\.stay.members.admittedKeys).count == 1,
-            await node.read(\.network.status).openInvites == 0,
-            await !node.read(\.stay.summary.holdsData)
-        else { return false }
+        guard let room = await node.room, room.name == unusedRoom else { return false }
+        let isIdle: Bool = await node.read { node in
+            let members: MemberList = node.stay.members
+            let hasOnlyPrograms: Bool =
+                !members.admitsAnyKey && members.departedKeys.isEmpty
+                && members.all.allSatisfy { $0.isLocal || $0.isProgram && $0.owner == room.node.id }
+            return (node.rooms.wasAlwaysAlone || hasOnlyPrograms) && members.admittedKeys.count == 1
+                && node.network.status.openInvites == 0 && !node.stay.summary.holdsData
+        }
+        guard isIdle else { return false }
+        for session in await room.sessions where session.id != room.shared.id {
+            if await session.participants.contains(where: { $0.node != node.id }) { return false }
+        }
         return await !hasValues(room)
     }
 
