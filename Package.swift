@@ -364,7 +364,8 @@ let package = Package(
         tests(
             "HuddleTests",
             [
-                "HuddleClient", "HuddleStorage", "Huddle", "MeshEngine", "MeshNet", "MeshStore",
+                "HuddleSQLite", "HuddleClient", "HuddleStorage", "Huddle", "MeshEngine", "MeshNet",
+                "MeshStore",
                 "MeshTransport", "MeshSession",
                 "MeshConsensus", "MeshContent", "MeshCrypto", "MeshFaults", "MeshMessaging",
                 "MeshWire",

@@ -1,5 +1,6 @@
 import Foundation
 import Huddle
+import HuddleSQLite
 import Testing
 
 /// The README's program, compiled and run; the test beside it holds the two texts together.
@@ -24,21 +25,29 @@ private enum Sample {
     }
 
     static func greet(_ folder: String, print: (String) -> Void) async throws {
-        let ada = try await Node.start(.init(name: "ada", places: Places(below: "\(folder)/ada")))
-        let bob = try await Node.start(.init(name: "bob", places: Places(below: "\(folder)/bob")))
-        let room = try await ada.createRoom(named: "den")
-        let joined = try await bob.join(Invitation(room.invite().link))
-
-        let adas = try await room.standingSession("tickets").replicate(Seats())
-        let bobs = try await joined.standingSession("tickets").replicate(Seats())
-        try await adas.submit(12)
-        do {
-            try await bobs.submit(12)
-        } catch is Seats.Taken {
-            print("bob is too late; sold: \(bobs.state.sold)")
+        func enter(as name: String, invitedTo other: Room? = nil) async throws -> Room {
+            let places = Places(below: "\(folder)/\(name)")
+            var configuration = NodeConfiguration(name: name, places: places)
+            configuration.useSQLite()
+            let node = try await Node.start(configuration)
+            if let stored = try await node.resumeRoom() { return stored }
+            guard let other else { return try await node.createRoom(named: "den") }
+            return try await node.join(Invitation(other.invite().link))
         }
-        await bob.stop()
-        await ada.stop()
+
+        let ada = try await enter(as: "ada")
+        let bob = try await enter(as: "bob", invitedTo: ada)
+        for (name, room) in [("ada", ada), ("bob", bob)] {
+            let seats = try await room.standingSession("tickets").replicate(Seats())
+            do {
+                try await seats.submit(12)
+                print("\(name) has seat 12")
+            } catch is Seats.Taken {
+                print("\(name) is too late; sold: \(seats.state.sold)")
+            }
+        }
+        await bob.node.stop()
+        await ada.node.stop()
     }
 }
 
@@ -54,7 +63,10 @@ struct ReadmeTests {
         defer { try? FileManager.default.removeItem(at: folder) }
         var output: [String] = []
         try await Sample.greet(folder.path) { output.append($0) }
-        #expect(output == ["bob is too late; sold: [12]"])
+        #expect(output == ["ada has seat 12", "bob is too late; sold: [12]"])
+        output = []
+        try await Sample.greet(folder.path) { output.append($0) }
+        #expect(output == ["ada is too late; sold: [12]", "bob is too late; sold: [12]"])
     }
 
     @Test("its program is the one that was compiled")

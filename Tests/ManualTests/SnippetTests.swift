@@ -68,9 +68,23 @@ struct SnippetTests {
                 programs += 1
             }
         }
-        #expect(programs >= 1 && files.count + programs >= 7)
+        #expect(programs >= 3 && files.count + programs >= 7)
         let result = try typeCheck(files)
         #expect(result.status == 0, "\(result.output)")
+    }
+
+    @Test("each program of the guide has a manifest that builds it")
+    func manifests() throws {
+        let guide = Self.root.appending(path: "Sources/API/Huddle/Huddle.docc/GettingStarted.md")
+        let blocks = try snippets(in: guide)
+        let programs = zip(blocks, blocks.dropFirst()).filter { $1.hasPrefix("// Sources/") }
+        #expect(programs.count == 3)
+        // Tools/test-install builds the first one, so the others may differ from it only in their names.
+        for (manifest, program) in programs {
+            let name = String(program.dropFirst(3).split(separator: "/")[1])
+            #expect(manifest.replacing("\"\(name)\"", with: "\"cafe\"") == programs[0].0)
+            #expect(!program.replacing("import Huddle\n", with: "").contains("import Huddle"))
+        }
     }
 
     @Test("a snippet that relies on another one's import is rejected")
