@@ -21,6 +21,8 @@ def breaks(report: str) -> list[str]:
 def declaration(line: str) -> str:
     """Returns `Type.member(label:)` from a line such as "Func Type.member(label:) has been removed"."""
     name = line.partition(" ")[2].partition(" ")[0] or line
+    # Users know a synthesized equality by its operator.
+    name = re.sub(r"__derived_(struct|enum)_equals", "==", name)
     return re.sub(r"\.(Get|Set|Modify|Read)\(\)$", "", name)
 
 
