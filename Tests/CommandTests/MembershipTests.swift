@@ -88,6 +88,7 @@ struct MembershipTests {
     func waitingProgram(isPlaying: Bool) async throws {
         let friend = try Household(["ada"])
         let home = try Home()
+        defer { home.remove() }
         try home.shell("huddle up --detach --loopback")
         let invite = try ControlClient(path: home.socket).ask(.openInvite(isForProgram: true))
         let program = try await home.program(link: invite.decode(InviteInfo.self).link)
