@@ -48,6 +48,8 @@ struct Cluster {
     var nodes: [Node] = []
     var random: SeededGenerator
     var loss = 0.0
+    /// Loses the next datagram that has at least this many bytes.
+    var losesNextDatagram: Int?
     var duplication = 0.0
     var delay: ClosedRange<Duration> = .microseconds(500)...(.milliseconds(4))
     /// Group of each node: messages pass inside a group only.
@@ -290,6 +292,9 @@ struct Cluster {
             largeCount += 1
             // The reliable lane resends; half a round trip and a time-out for each loss.
             while random.happens(loss) { latency = latency + .milliseconds(30) }
+        } else if message.bytes.count >= losesNextDatagram ?? .max {
+            losesNextDatagram = nil
+            return
         } else if random.happens(loss) {
             return
         }

@@ -23,4 +23,25 @@ import Testing
             #expect(cluster.failures == [])
         }
     }
+
+    @Test("a lost branch is repeated, however nearly it fills a datagram")
+    func lostBranch() throws {
+        var losses = 0
+        for size in stride(from: 2, through: 60, by: 2) {
+            var cluster = try formed(seed: 1, 3)
+            cluster.groups = [0, 0, 1]
+            let split = cluster.run(within: .seconds(4)) {
+                $0.isOneView([0, 1]) && $0.isOneView([2])
+            }
+            try #require(split != nil)
+            cluster.submit(2, size: size)
+            cluster.run(for: .milliseconds(500))
+            cluster.losesNextDatagram = 900
+            cluster.groups = [0, 0, 0]
+            let healed = cluster.run(within: .seconds(3)) { $0.isOneView([0, 1, 2]) }
+            #expect(healed != nil, "a command of \(size) bytes")
+            if cluster.losesNextDatagram == nil { losses += 1 }
+        }
+        #expect(losses >= 10)
+    }
 }

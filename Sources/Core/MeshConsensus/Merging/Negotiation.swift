@@ -8,9 +8,6 @@ import MeshWire
 struct Negotiation: Sendable {
     enum Verdict: Sendable { case won, lost }
 
-    /// The most bytes of a branch that are resent like a datagram.
-    private static let smallBranch: Int = 1000
-
     let peer: ProcessID
     let nonce: UInt64
     /// Whether this side has rehearsed the merge with a draft of the peer.
@@ -198,8 +195,10 @@ struct Negotiation: Sendable {
         }
         guard let branch else { return }
         guard isBranchSent else {
-            isBranchSent = branch.byteCount > Self.smallBranch
-            return context.send(sendsDraft ? .draft(branch) : .branch(branch), to: peer)
+            let message: Message = sendsDraft ? .draft(branch) : .branch(branch)
+            // A branch that fits into a datagram may be lost, and so is repeated.
+            isBranchSent = context.isLarge(message)
+            return context.send(message, to: peer)
         }
         resendAt = context.now + Timeout.branchKeepAlive
         context.send(.probe(Message.Probe(nonce: nonce, target: peer.tag)), to: peer)

@@ -149,6 +149,11 @@ struct Context: Sendable {
         queue(bytes, to: process, transfer: Transfer(message, encoded: bytes, epoch: epoch))
     }
 
+    /// Returns whether a message takes the reliable lane.
+    func isLarge(_ message: Message) -> Bool {
+        encode(message, to: me, epoch: log.epoch, flags: 0).count > Limits.controlBytes
+    }
+
     /// Queues a message for the direct path, even if that seems broken.
     mutating func sendDirectly(_ message: Message, to process: ProcessID) {
         guard peers.isReachable(process) else { return }
