@@ -172,9 +172,11 @@ struct DamagedDiskTests {
             mkdir -p state; mount -t tmpfs -o size=80m,mode=700 none state; trap "huddle down" EXIT
             \(Self.up) --room den; huddle values import in.json; huddle down; \(Self.up)
             huddle values set note first; cat /dev/zero >state/filler || true
-            while huddle values set note \(value); do [ $SECONDS -lt 60 ]; done
+            # Only new keys are sure to use up the database's free pages.
+            large=$(printf 'y%.0s' {1..16000}); count=0
+            while huddle values set more$((++count)) $large; do [ $count -lt 5000 ]; done
             truncate -s -4M state/filler
-            until huddle values set note last; do [ $SECONDS -lt 90 ]; sleep 0.05; done
+            SECONDS=0; until huddle values set note last; do [ $SECONDS -lt 60 ]; sleep 0.05; done
             huddle down; \(Self.up); huddle values get note; huddle values list | grep -c xxx
             """
         let output = try home.shell(script, under: "unshare -rm")
