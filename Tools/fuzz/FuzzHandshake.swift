@@ -32,7 +32,7 @@ private func seeds() -> HandshakeSeeds {
 /// The bytes as a datagram of a type the first of them chooses: length and header are right, the rest
 /// is as it came.
 private func fitted(_ bytes: [UInt8]) -> [UInt8] {
-    let types: [MessageType] = [.hello, .first, .second, .third, .inviteBeacon, .probe]
+    let types: [MessageType] = [.hello, .first, .second, .third, .inviteBeacon, .probe, .lobby]
     guard let first = bytes.first else { return [] }
     let type = types[Int(first) % types.count]
     let count = type.byteCount ?? 0
@@ -45,6 +45,7 @@ private func fitted(_ bytes: [UInt8]) -> [UInt8] {
         datagram.replaceSubrange(2..<16, with: [type == .hello ? 3 : 1, 0, 1] + zeros(11))
     case .second, .third:
         datagram.replaceSubrange(2..<16, with: [1, 0, 1, 0, 0, 0, 1] + zeros(7))
+    case .lobby: datagram.replaceSubrange(2..<8, with: [1 + datagram[2] % 3] + zeros(5))
     case .inviteBeacon, .probe, .retry, .data, .beacon, .introduction:
         break
     }
@@ -95,6 +96,11 @@ private func discovery(_ bytes: [UInt8]) {
     if let message = try? InviteProbe(bytes.raw) {
         require(message.encode()[..<27] == bytes[..<27], "a probe reads back")
     }
+    _ = LobbyListing(bytes)
+    var secrets = SeededSecrets(seed: 1)
+    let channel = LobbyKey(from: &secrets).channel(toGuest: LobbyChannel.guestKey(in: bytes))
+    _ = channel?.openRequest(bytes)
+    _ = channel?.openAnswer(bytes)
     _ = DataHeader(bytes.raw)
     _ = Mac1.isValid(bytes.raw, key: keys.mac1Key)
 }

@@ -5,11 +5,11 @@ local huddle = Proto("huddle", "Huddle")
 
 local types = {
     [0x01] = "HELLO", [0x02] = "RETRY", [0x03] = "HS1", [0x04] = "HS2", [0x05] = "HS3", [0x10] = "DATA",
-    [0x20] = "BEACON", [0x21] = "INVITE-BEACON", [0x22] = "PROBE", [0x23] = "INTRODUCTION",
+    [0x20] = "BEACON", [0x21] = "INVITE-BEACON", [0x22] = "PROBE", [0x23] = "INTRODUCTION", [0x24] = "LOBBY",
 }
 local sizes = {
     [0x01] = 192, [0x02] = 64, [0x03] = 192, [0x04] = 168, [0x05] = 208, [0x20] = 96, [0x21] = 64, [0x22] = 64,
-    [0x23] = 192,
+    [0x23] = 192, [0x24] = 256,
 }
 
 local fields = {

@@ -119,6 +119,8 @@ public enum JoinError: Error, Hashable, Sendable {
     case evicted
     /// Admitted, but the room's members did not take the node in time.
     case notAdmitted
+    /// The host of a lobby has declined the request, or has closed the lobby.
+    case declined
     /// The inviter or another member has this node's identity key, or the invitation is this node's own.
     case ownInvite
     /// The node is in a room already, or another attempt runs.
@@ -138,7 +140,9 @@ extension JoinError: CustomStringConvertible {
             "the code was not accepted: it is wrong, already used or expired, or the answer was lost"
         case .incompatible(let theirs):
             "the peer \(ProtocolMismatch(theirs: theirs).description)"
-        case .roomFull: "the room is full: the limit is \(Limits.members) members"
+        case .roomFull:
+            "the room is full: the limit is \(Limits.members) members, or its lobby's capacity"
+        case .declined: "the host has declined the request to join"
         case .unreachable(let address): "no response from \(address)"
         case .identityChanged(let name): "the identity key of '\(name)' has changed"
         case .evicted: "this machine was removed from the room"
@@ -171,7 +175,7 @@ extension JoinError: CustomStringConvertible {
         case .notAdmitted: "try again"
         case .ownInvite: "if this node's files were copied from another, delete its key file"
         case .busy: "leave the room first"
-        case .cancelled: nil
+        case .declined, .cancelled: nil
         }
     }
 
@@ -193,7 +197,7 @@ extension JoinError: CustomStringConvertible {
             "if this machine's files were copied from another, run 'huddle down', delete the file "
                 + "that 'huddle keys path' shows, and start again"
         case .busy: "run 'huddle status' to see the room, or 'huddle leave' to leave it"
-        case .mistyped, .incompatible, .evicted, .notAdmitted, .cancelled: hint
+        case .mistyped, .incompatible, .evicted, .notAdmitted, .declined, .cancelled: hint
         }
     }
 
@@ -209,6 +213,7 @@ extension JoinError: CustomStringConvertible {
         case .identityChanged: "identityChanged"
         case .evicted: "evicted"
         case .notAdmitted: "notAdmitted"
+        case .declined: "declined"
         case .ownInvite: "ownInvite"
         case .busy: "busy"
         case .cancelled: "cancelled"

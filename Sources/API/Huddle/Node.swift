@@ -150,6 +150,15 @@ public actor Node: DriverOwner {
         return room(try await components.membership.join(invitation))
     }
 
+    /// Asks the host of a room from ``nearbyRooms(for:within:)`` to admit this node, and joins.
+    ///
+    /// It waits for as long as the host takes to decide; cancel it to give up. Throws `declined`, `roomFull`,
+    /// or `unreachable` if the host is silent for 5 s.
+    public func join(_ nearby: NearbyRoom) async throws(JoinError) -> Room {
+        try await components.membership.requireFreeToJoin()
+        return try await join(components.browser.invitation(to: nearby, for: profile.name))
+    }
+
     /// The rooms whose state ``Room/leave()`` has kept, the latest first.
     public var keptRooms: [KeptRoom] { components.rooms.kept }
 

@@ -11,6 +11,7 @@ package final class NodeComponents {
     package let rooms: StoredRooms
     package let invites: InviteKeeper
     package let network: NetworkInspector
+    let browser: LobbyBrowser
     let profiles: ProfileCache
     let contents: ContentStore
     let observers: NodeObservers = NodeObservers()
@@ -25,6 +26,7 @@ package final class NodeComponents {
         self.rooms = rooms
         invites = InviteKeeper(port: port, storage: rooms.storage)
         network = NetworkInspector(port)
+        browser = LobbyBrowser(port: port)
         profiles = ProfileCache(own: configuration.profile, port: port)
         contents = ContentStore(port: port, folder: configuration.places.contents)
         log = configuration.logHandler.map {
@@ -77,6 +79,7 @@ package final class NodeComponents {
         switch event {
         case .messaging(let event): stay.handle(event)
         case .room(let event): stay.handle(event)
+        case .lobby(let event): stay.handle(event)
         case .view(let view): stay.install(view)
         case .lock(let request, let event): stay.locks.handle(event, of: request)
         case .clock(let map): stay.clock.update(map)

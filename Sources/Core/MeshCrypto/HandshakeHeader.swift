@@ -12,6 +12,7 @@ package enum MessageType: UInt8, CaseIterable, Sendable {
     case inviteBeacon = 0x21
     case probe = 0x22
     case introduction = 0x23
+    case lobby = 0x24
 
     /// The protocol version; nodes connect only to their own.
     package static let version: UInt8 = 18
@@ -36,6 +37,7 @@ package enum MessageType: UInt8, CaseIterable, Sendable {
         case .second: 168
         case .third: 208
         case .beacon: 96
+        case .lobby: 256
         case .data: nil
         }
     }
@@ -98,7 +100,7 @@ package struct HandshakeHeader: Hashable, Sendable {
         let isHandshake: Bool
         switch type {
         case .hello, .retry, .first, .second, .third: isHandshake = true
-        case .data, .beacon, .inviteBeacon, .probe, .introduction: isHandshake = false
+        case .data, .beacon, .inviteBeacon, .probe, .introduction, .lobby: isHandshake = false
         }
         guard isHandshake, datagram.byteCount == type.byteCount else { throw .invalid(at: 0) }
         guard try reader.read(UInt8.self) == MessageType.version else { throw .invalid(at: 1) }

@@ -25,6 +25,8 @@ package enum Label: String, CaseIterable, Sendable {
     case snapshot = "huddle/1 snapshot"
     case participant = "huddle/1 participant"
     case item = "huddle/1 item"
+    case lobbyTopic = "huddle/1 lobby topic"
+    case lobbyChannel = "huddle/1 lobby channel"
 }
 
 /// The two functions of every derivation, both BLAKE2b (`10-security.md` §3).

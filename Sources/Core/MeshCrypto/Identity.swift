@@ -57,6 +57,8 @@ package enum SignatureLabel: String, CaseIterable, Sendable {
     case profile = "huddle/1 profile"
     /// A person's word for a node.
     case person = "huddle/1 person"
+    case listing = "huddle/1 listing"
+    case joinRequest = "huddle/1 join request"
 }
 
 /// An Ed25519 signature, 64 bytes.

@@ -72,6 +72,7 @@ package enum Command: Sendable {
     indirect case setProfile(RequestID, MemberProfile)
     /// Wait until the local state is as fresh as `level` says. Answered by `readReady`.
     case read(RequestID, ReadLevel)
+    indirect case lobby(LobbyCommand)
     indirect case lease(LeaseCommand)
     case messaging(MessagingCommand)
     indirect case attachment(AttachmentCommand)

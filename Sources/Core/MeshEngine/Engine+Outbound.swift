@@ -32,16 +32,18 @@ extension Engine {
             }
             transition(.leave(request), now: now)
         case .openInvite(let request, let uses, let lifetime, let guests, let isLasting):
-            guard
-                let slot = openInvite(
-                    request: request,
+            do throws(InviteError) {
+                let invite: OpenInvite = try openInvite(
                     uses: uses,
                     lifetime: lifetime,
+                    for: guests,
                     isLasting: isLasting,
                     now: now
                 )
-            else { return }
-            keeper?.noteInvitation(slot: slot, for: guests)
+                events.append(.inviteOpened(request, invite))
+            } catch {
+                events.append(.inviteRefused(request, error))
+            }
         case .closeInvites(let slot):
             keeper?.closeDormantInvitations(slot: slot)
             endpoint.closeInvites(slot: slot, now: now)
@@ -81,6 +83,7 @@ extension Engine {
                 return events.append(.readReady(request, .failure(.notJoined)))
             }
             runtime.read(level, for: request, now: now)
+        case .lobby(let command): perform(lobby: command, now: now)
         case .lease(let command): perform(lease: command, now: now)
         case .messaging(let command): messaging.handle(command, endpoint: &endpoint, now: now)
         case .attachment(let command): attachments.handle(command, now: now)
@@ -106,28 +109,23 @@ extension Engine {
         }
     }
 
-    private mutating func openInvite(
-        request: RequestID,
+    mutating func openInvite(
         uses: Int,
         lifetime: Duration?,
-        isLasting: Bool,
+        for guests: GuestKind,
+        isLasting: Bool = false,
         now: Instant
-    ) -> UInt8? {
-        do throws(InviteError) {
-            guard keeper?.hasResigned != true else { throw .noRoom }
-            let invite: OpenInvite = try endpoint.openInvite(
-                uses: uses,
-                lifetime: lifetime,
-                isLasting: isLasting,
-                now: now
-            )
-            events.append(.inviteOpened(request, invite))
-            discovery.hurry(now: now)
-            return invite.code.slot
-        } catch {
-            events.append(.inviteRefused(request, error))
-            return nil
-        }
+    ) throws(InviteError) -> OpenInvite {
+        guard keeper?.hasResigned != true else { throw .noRoom }
+        let invite: OpenInvite = try endpoint.openInvite(
+            uses: uses,
+            lifetime: lifetime,
+            isLasting: isLasting,
+            now: now
+        )
+        keeper?.noteInvitation(slot: invite.code.slot, for: guests)
+        discovery.hurry(now: now)
+        return invite
     }
 
     private mutating func submit(

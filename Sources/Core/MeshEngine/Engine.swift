@@ -54,6 +54,8 @@ package struct Engine: ~Copyable {
     /// The connected nodes, sorted by key.
     var links: [Link] = []
     var discovery: Discovery
+    var lobbyHost: LobbyHost = LobbyHost()
+    var lobbyGuest: LobbyGuest = LobbyGuest()
     var contacts: Contacts = Contacts()
     var directory: Directory = Directory()
     var mismatches: VersionMismatches = VersionMismatches()
@@ -315,6 +317,7 @@ package struct Engine: ~Copyable {
         discovery.poll(now: now, announcing: announcement, into: &batch)
         mismatches.poll(now: now, into: &batch)
         var deadline: Instant? = discovery.deadline(announcing: announcement)
+        deadline = earliest(deadline, pollLobbies(now: now, into: &batch))
         deadline = earliest(deadline, earliest(mismatches.deadline, directory.deadline))
         deadline = earliest(deadline, earliest(prober.deadline, playback.deadline))
         deadline = earliest(deadline, earliest(search?.deadline, recordDue))

@@ -55,6 +55,7 @@ package enum Event: Sendable {
     /// A lock was granted, renewed or lost.
     indirect case lock(RequestID, LockEvent)
 
+    indirect case lobby(LobbyEvent)
     case messaging(MessagingEvent)
     indirect case attachment(AttachmentEvent)
     /// A pair with a node changed.

@@ -219,7 +219,7 @@ final class EngineScenario: ScenarioRun<EngineProcess> {
             discarded[life.node] += UInt64(lost.count)
             for write in lost { note(life.node, "gave up \(text(write.position))") }
             record(.discarded, on: life.node)
-        case .roomPhase, .view, .inviteOpened, .inviteRefused, .invitesChanged, .inviteUsed,
+        case .roomPhase, .view, .lobby, .inviteOpened, .inviteRefused, .invitesChanged, .inviteUsed,
             .inviteBurned,
             .messaging, .attachment, .peer, .lock,
             .clock, .versionMismatch, .store, .audit, .invitedBack:

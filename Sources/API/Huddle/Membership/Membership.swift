@@ -161,10 +161,14 @@ package final class Membership {
         }
     }
 
-    func join(_ invitation: Invitation) async throws(JoinError) -> RoomStay {
+    func requireFreeToJoin() async throws(JoinError) {
         await waitForCleanup()
         guard !port.isStopping else { throw .cancelled }
         guard !isInOrEnteringRoom else { throw .busy }
+    }
+
+    func join(_ invitation: Invitation) async throws(JoinError) -> RoomStay {
+        try await requireFreeToJoin()
         let stay: RoomStay = stay
         // The name arrives with the room's state.
         stay.context.givenName = ""

@@ -20,6 +20,7 @@ package final class RoomStay {
     let context: RoomContext
     let hubs: SessionRegistry
     let invites: InviteKeeper
+    let lobby: LobbyKeeper
     let locks: LockService
     let notices: NoticeService
     let clock: ClockService
@@ -52,6 +53,7 @@ package final class RoomStay {
         summary = RoomSummary(port: services.port)
         publisher = PublicationService(context, members: members, hubs: hubs)
         invites = services.invites
+        lobby = LobbyKeeper(context)
         locks = LockService(context, primary: primary)
         notices = NoticeService(
             hubs,
@@ -108,6 +110,16 @@ package final class RoomStay {
         case .covered(let session, let cut): hubs[session].inbox.remove(coveredBy: cut)
         case .snapshotWanted(let session, let position): hubs[session].state.provide(at: position)
         case .moveReady(let session): hubs[session].moves.decideNext()
+        }
+    }
+
+    func handle(_ event: LobbyEvent) {
+        switch event {
+        case .requested(let id, let applicant):
+            guard let handle = observers.handle(for: self) else { return }
+            lobby.receive(JoinRequest(applicant, in: handle), in: id)
+        case .decided(let request, _), .found(let request, _), .answered(let request, _):
+            context.port.answer(request, with: .lobby(event))
         }
     }
 
@@ -189,6 +201,7 @@ package final class RoomStay {
         hubs.end(nil, reason)
         context.end()
         clock.update(nil)
+        lobby.finish()
         locks.loseAll()
         updates.finish()
         notices.finish()

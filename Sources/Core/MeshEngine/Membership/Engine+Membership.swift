@@ -201,6 +201,7 @@ extension Engine {
             }
         }
         for request in closed.lockRequests { events.append(.lock(request, .ended(.lost))) }
+        lobbyHost.close()
         endpoint.closeInvites(now: now)
         endpoint.closeAll(reason: .leaving, now: now)
         endpoint.setRoom(nil, now: now)

@@ -95,7 +95,8 @@ package struct Endpoint: ~Copyable {
         case .first: responder.receiveFirst(datagram, from: source, now: now)
         case .second: dialer.receiveSecond(datagram, from: source, now: now)
         case .third: responder.receiveThird(datagram, from: source, now: now)
-        case .beacon, .inviteBeacon, .probe, .introduction, nil: context.statistics.malformed += 1
+        case .beacon, .inviteBeacon, .probe, .introduction, .lobby, nil:
+            context.statistics.malformed += 1
         }
         while remote.relayed == nil, let (bytes, source) = table.router.takeRelayed() {
             receive(bytes.raw, from: source, now: now)

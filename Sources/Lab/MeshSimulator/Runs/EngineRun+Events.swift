@@ -74,7 +74,7 @@ extension EngineRun {
         case .view(let view):
             if view.members.count == 1 { noteSoleView(view.epoch, of: life) }
             if view.isPrimary { try checkVotes(of: life) }
-        case .inviteBurned, .invitesChanged, .lock, .messaging, .attachment,
+        case .inviteBurned, .invitesChanged, .lock, .lobby, .messaging, .attachment,
             .peer, .clock, .versionMismatch, .store, .audit:
             break
         }
