@@ -9,6 +9,7 @@ final class SessionHub {
     let inbox: SessionInbox
     let latest: LatestService
     let host: HostTracker
+    let hosted: HostedStateService
     let values: ValueService
     let log: LogService
     let moves: MoveService
@@ -26,6 +27,7 @@ final class SessionHub {
         inbox = SessionInbox(context, opensChannels: servesClients)
         latest = LatestService(context)
         host = HostTracker(context)
+        hosted = HostedStateService(context, host: host, latest: latest)
         values = ValueService(context)
         log = LogService(context)
         moves = MoveService(context, log: log)
@@ -74,6 +76,12 @@ final class SessionHub {
         }
     }
 
+    /// Tells the readers and the hosted states who the host is now.
+    func publishHost() {
+        host.publish()
+        hosted.review()
+    }
+
     func didChangeProfile(of process: ProcessID) {
         guard let who = context.state?.participant(of: process) else { return }
         publish(.profile(context.profiles.participant(who)))
@@ -84,6 +92,7 @@ final class SessionHub {
         journal.publish()
         context.didLeave(reason)
         participants.endParticipation(reason)
+        hosted.review()
         log.endParticipation()
         journal.endParticipation()
         playback.endParticipation()

@@ -104,6 +104,7 @@ package final class RoomStay {
             )
         case .latest(let session, let sender, let name, let value):
             hubs[session].latest.receive(value, named: name, from: sender)
+            hubs[session].hosted.receive(value, named: name, from: sender.id)
         case .notice(_, let sender, let payload): notices.receive(payload, from: sender)
         case .missedMessages(let session): hubs[session].participants.didMissMessages()
         case .drainWanted(let session): hubs[session].inbox.reportUntilDrained()
@@ -129,7 +130,7 @@ package final class RoomStay {
         context.install(view)
         if wasRecovering != view.isRecovering {
             for hub in hubs.running { hub.participants.setRecovering(view.isRecovering) }
-            for hub in hubs.running { hub.host.publish() }
+            for hub in hubs.running { hub.publishHost() }
         }
         publish(.view(RoomView(view)))
         if view.isUsable { sessions.didInstallUsableView() }
@@ -182,7 +183,7 @@ package final class RoomStay {
         guard exchange(&isViewChanged, with: false) || isStateChanged else { return }
         for hub in hubs.running { hub.machine.publish() }
         guard isStateChanged else { return }
-        for hub in hubs.running { hub.host.publish() }
+        for hub in hubs.running { hub.publishHost() }
         for hub in hubs.running {
             hub.journal.publish()
             hub.participants.publishList()

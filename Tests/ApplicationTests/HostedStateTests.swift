@@ -1,0 +1,103 @@
+import Huddle
+import HuddleTesting
+import Testing
+
+@MainActor
+@Suite("A state that the host changes") struct HostedStateTests {
+    private func open(_ stage: Stage, _ index: Int) async throws -> HostedState<Int> {
+        try await stage.run(index) { try await $0.hostedState("world", initial: 0) }
+    }
+
+    private func open(_ stage: Stage) async throws -> [HostedState<Int>] {
+        var worlds: [HostedState<Int>] = []
+        for index in stage.members.indices { worlds.append(try await open(stage, index)) }
+        await stage.advance(0.1)
+        return worlds
+    }
+
+    @Test("only the host changes it, and the last value reaches everybody despite loss")
+    func following() async throws {
+        let stage = try await Stage(3)
+        let worlds = try await open(stage)
+        #expect(worlds.map(\.isHost) == [true, false, false])
+        stage.simulation.network.set(loss: 0.3, delay: .milliseconds(5))
+        #expect(try worlds.map { try $0.update { $0 += 7 } } == [true, false, false])
+        await stage.advance(2)
+        #expect(worlds.map(\.value) == [7, 7, 7])
+        stage.simulation.network.set(loss: 0, delay: .milliseconds(5))
+        try await stage.add()
+        let late = try await open(stage, 3)
+        await stage.advance(0.1)
+        #expect(late.value == 7)
+    }
+
+    @Test("a new host that is behind continues from another participant's newer value")
+    func takeover() async throws {
+        let stage = try await Stage(3)
+        let worlds = try await open(stage)
+        stage.simulation.network.partition(from: stage.members[0], to: stage.members[1])
+        try worlds[0].update { $0 = 100 }
+        await stage.advance(0.02)
+        try #require(worlds.map(\.value) == [100, 0, 100])
+        await stage.members[0].kill()
+        await stage.advance(0.5)
+        #expect(try worlds[1].update { $0 += 1 })
+        await stage.advance(0.1)
+        #expect(worlds[2].value == 101)
+    }
+
+    @Test("a host that was frozen gives up what it has written meanwhile") func frozen()
+        async throws
+    {
+        let stage = try await Stage(3)
+        let worlds = try await open(stage)
+        stage.members[0].pause(for: .seconds(4))
+        await stage.advance(1)
+        for _ in 0..<9 { try worlds[0].update { $0 -= 1 } }
+        try worlds[1].update { $0 = 5 }
+        await stage.advance(6)
+        #expect(worlds.map(\.value) == [5, 5, 5] && worlds.map(\.isHost) == [false, true, false])
+    }
+
+    @Test("the side that wins a merge keeps its value, although the other has had more updates")
+    func merge() async throws {
+        let stage = try await Stage(3)
+        let worlds = try await open(stage)
+        await stage.isolate(2)
+        for _ in 0..<9 { try worlds[2].update { $0 -= 1 } }
+        try worlds[0].update { $0 = 5 }
+        try #require(worlds[2].value == -9)
+        try await stage.heal()
+        #expect(worlds.map(\.value) == [5, 5, 5])
+    }
+
+    @Test("a participant that never opens it delays the host by a second") func bystander()
+        async throws
+    {
+        let stage = try await Stage(2)
+        let world = try await open(stage, 0)
+        #expect(!world.isHost)
+        await stage.advance(1.5)
+        #expect(world.isHost)
+    }
+
+    @Test("its name and its size are limited") func limits() async throws {
+        let stage = try await Stage(2)
+        let name = String(repeating: "n", count: 63)
+        var texts: [HostedState<String>] = []
+        for index in 0...1 {
+            texts.append(try await stage.run(index) { try await $0.hostedState(name, initial: "") })
+        }
+        await stage.advance(0.1)
+        // The encoding adds three bytes.
+        try texts[0].update { $0 = String(repeating: "x", count: 7997) }
+        #expect(throws: MessengerError.tooLarge(size: 8001, limit: 8000)) {
+            try texts[0].update { $0 += "x" }
+        }
+        await stage.advance(0.5)
+        #expect(texts.map(\.value.count) == [7997, 7997])
+        await #expect(throws: MessengerError.badChannel(limit: 63)) {
+            try await stage.run(0) { try await $0.hostedState(name + "n", initial: "") }
+        }
+    }
+}
