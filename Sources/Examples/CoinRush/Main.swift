@@ -1,7 +1,7 @@
 import Foundation
 import Huddle
 
-/// `CoinRush NAME` starts a game and prints an invitation; `CoinRush NAME INVITATION` joins it.
+/// `CoinRush NAME` joins a game on the local network or starts one; `CoinRush NAME INVITATION` joins that game.
 @main
 @MainActor
 enum CoinRush {
@@ -25,13 +25,20 @@ enum CoinRush {
         let room: Room
         if let invitation {
             room = try await node.join(Invitation(invitation))
+        } else if let joined = await GameLobby.joinNearbyGame(with: node, report: show) {
+            room = joined
         } else {
             // Both sides of a partition keep scoring; a point that is lost in the merge does no harm.
-            room = try await node.createRoom(named: "coin rush", policy: .available)
-            show("Others join with: CoinRush NAME \(try await room.invite(uses: 8).code)\n")
+            room = try await node.createRoom(named: "\(name)'s game", policy: .available)
+            let code: String = try await room.invite(uses: GameLobby.capacity - 1).code
+            show(
+                "Others find this game with 'CoinRush NAME', or join with: CoinRush NAME \(code)\n"
+            )
         }
         show("You are @. Enter turns you around, and Ctrl-D quits.\n")
         let player: Player = try await Player(name: name, in: room)
+        let lobby: Task<Void, any Error> = Task { try await GameLobby.runWhileHosting(in: room) }
+        defer { lobby.cancel() }
         let game: Task<Void, any Error> = Task {
             try await player.play(on: .continuous) { show("\r\(picture(of: player))\u{1B}[K") }
         }
@@ -46,14 +53,15 @@ enum CoinRush {
     private static func picture(of player: Player) -> String {
         let ring: [Character] = (0..<Player.cellCount).map { cell in
             if cell == player.cell { return "@" }
-            if cell == player.coin?.cell { return "$" }
+            if cell == player.world.value.coin.cell { return "$" }
             return player.others.values.contains(cell) ? "o" : "."
         }
         // Other players choose their names, so only letters and digits reach the terminal.
         let scores: [String] = player.scores.sorted { $0.key < $1.key }.map { name, score in
             "\(name.filter { $0.isLetter || $0.isNumber }) \(score)"
         }
-        return "\(String(ring))  \(scores.joined(separator: "  "))"
+        let time: Duration = Player.frameTime * UInt32(truncatingIfNeeded: player.world.value.tick)
+        return "\(String(ring))  \(time.components.seconds) s  \(scores.joined(separator: "  "))"
     }
 
     private static func show(_ text: String) { FileHandle.standardOutput.write(Data(text.utf8)) }

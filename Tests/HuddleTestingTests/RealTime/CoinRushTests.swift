@@ -1,3 +1,4 @@
+import Foundation
 import Huddle
 import HuddleTesting
 import Testing
@@ -8,29 +9,57 @@ import Testing
 @Suite("Coin Rush with four players at 10 % loss")
 @MainActor
 struct CoinRushTests {
-    /// A simulated machine that plays the game, and the longest time between two of its frames.
+    /// A simulated machine that plays the game, and what its player has seen.
     @MainActor
     final class Seat {
+        struct Setback {
+            let time: Duration
+            let ticks: UInt
+            let host: String?
+        }
+
         let machine: SimulatedParticipant
         let player: Player
         private(set) var longestFrame = Duration.zero
         private(set) var lastFrame: Duration
+        private(set) var tick: UInt = 0
+        /// The frames in which the world went back.
+        private(set) var setbacks: [Setback] = []
 
-        init(_ name: String, in simulation: Simulation) async throws {
-            let machine = try await simulation.participant(name)
+        init(_ machine: SimulatedParticipant, in simulation: Simulation) async throws {
             self.machine = machine
-            player = try await machine.run {
-                try await Player(name: name, in: #require(await machine.node.room))
-            }
+            let room = try await machine.run { try #require(await machine.node.room) }
+            player = try await machine.run { try await Player(name: machine.name, in: room) }
             lastFrame = simulation.elapsed
-            try await machine.run { @MainActor [self, clock = simulation.clock] in
-                Task {
-                    try await player.play(on: clock) {
-                        longestFrame = max(longestFrame, clock.now.elapsed - lastFrame)
-                        lastFrame = clock.now.elapsed
-                    }
-                }
+            let clock = FreezingClock(base: simulation.clock, node: machine.node)
+            try await machine.run { @MainActor [self] in
+                Task { try await player.play(on: clock) { didDraw(at: clock.now.elapsed) } }
+                Task { try await GameLobby.runWhileHosting(in: room) }
             }
+        }
+
+        private func didDraw(at time: Duration) {
+            longestFrame = max(longestFrame, time - lastFrame)
+            lastFrame = time
+            let shown = player.world.value.tick
+            if shown < tick {
+                setbacks.append(Setback(time: time, ticks: tick - shown, host: player.host?.name))
+            }
+            tick = shown
+        }
+    }
+
+    /// Makes a pause of the node freeze its program too, as it does with a real process.
+    struct FreezingClock: Clock {
+        let base: SimulationClock
+        let node: Node
+
+        var now: SimulationClock.Instant { base.now }
+        var minimumResolution: Duration { base.minimumResolution }
+
+        func sleep(until deadline: SimulationClock.Instant, tolerance: Duration?) async throws {
+            try await base.sleep(until: deadline, tolerance: tolerance)
+            _ = await node.profile
         }
     }
 
@@ -38,7 +67,7 @@ struct CoinRushTests {
         simulation.network.set(loss: 0.1, delay: .milliseconds(2))
         var seats: [Seat] = []
         for name in ["ada", "bob", "cy", "dee"] {
-            seats.append(try await Seat(name, in: simulation))
+            seats.append(try await Seat(simulation.participant(name), in: simulation))
         }
         seats[1].player.isReversed = true
         seats[3].player.isReversed = true
@@ -57,9 +86,9 @@ struct CoinRushTests {
 
         await seats[0].machine.kill()
         let (crash, before) = (simulation.elapsed, points(seats[1]))
-        // A player sees the coin only after the host that it follows has placed it.
+        let lastTick = seats[0].tick
         func isPlaying(_ seat: Seat) -> Bool {
-            seat.player.host?.name == "bob" && seat.player.coin != nil
+            seat.player.host?.name == "bob" && seat.tick > lastTick
         }
         while !survivors.dropFirst().contains(where: isPlaying),
             simulation.elapsed - crash < .seconds(2)
@@ -98,5 +127,72 @@ struct CoinRushTests {
         #expect(agree())
         #expect(seats.allSatisfy { $0.player.host?.name == "ada" })
         for (name, score) in earned { #expect(seats[0].player.scores[name, default: 0] >= score) }
+    }
+
+    @Test("a newcomer finds the game after its first host has crashed, under a name that is free")
+    func lobby() async throws {
+        let simulation = Simulation(seed: 1, policy: .available)
+        let seats = try await startGame(in: simulation)
+        let guests = [
+            try await simulation.participant("bob"), try await simulation.participant("eve"),
+        ]
+        for guest in guests { try await guest.run { try await guest.node.room?.leave() } }
+        await seats[0].machine.kill()
+        await simulation.advance(by: .seconds(2))
+
+        var joined: [Bool] = []
+        for guest in guests {
+            let room = try await guest.run {
+                await GameLobby.joinNearbyGame(with: guest.node) { _ in }
+            }
+            joined.append(room != nil)
+        }
+        #expect(joined == [false, true])
+        let eve = try await Seat(guests[1], in: simulation)
+        await simulation.advance(by: .seconds(1))
+        #expect(eve.tick + 5 >= seats[1].tick)
+    }
+
+    /// `HUDDLE_GAME_SEEDS=200` runs that many.
+    nonisolated static let seeds =
+        1...(ProcessInfo.processInfo.environment["HUDDLE_GAME_SEEDS"].flatMap { UInt64($0) } ?? 6)
+
+    @Test("no player on the host's side goes back by more than half a second", arguments: seeds)
+    func randomFaults(seed: UInt64) async throws {
+        let simulation = Simulation(seed: seed, policy: .available)
+        var seats = try await startGame(in: simulation)
+        let names = seats.map(\.machine.name)
+        let start = simulation.elapsed
+        let schedule = RandomFaults(kinds: [.pause, .kill, .partition], count: 5)
+            .schedule(seed: seed, nodeCount: 4, within: .seconds(15))
+        try await simulation.inject(schedule) { seats.append(try await Seat($0, in: simulation)) }
+        await simulation.advance(by: .seconds(6))
+
+        /// Whether a fault had just kept this player away from the host's side.
+        func wasAway(_ player: String, at setback: Seat.Setback) -> Bool {
+            schedule.contains { fault in
+                let hit = fault.nodes.map { names[$0] }
+                let isRecent = (fault.start...fault.start + fault.length + .seconds(4)).contains(
+                    setback.time - start
+                )
+                let isSplit = fault.kind == .partition && hit.count == 2
+                return isRecent
+                    && (hit.contains(player) || isSplit && hit.contains(setback.host ?? ""))
+            }
+        }
+        for seat in seats {
+            for setback in seat.setbacks where Player.frameTime * setback.ticks > .milliseconds(500)
+            {
+                #expect(
+                    wasAway(seat.machine.name, at: setback),
+                    "\(seat.machine.name): \(setback), from \(start) on: \(schedule)"
+                )
+            }
+        }
+        let playing = seats.filter { !$0.machine.isGone }
+        let ticks = playing.map(\.tick)
+        await simulation.advance(by: .seconds(1))
+        #expect(Set(playing.map(\.player.host?.name)).count == 1)
+        #expect(playing.allSatisfy { $0.tick >= ticks.max()! + 20 }, "\(ticks)")
     }
 }
