@@ -48,12 +48,9 @@ struct CallTable<State: ReplicableState> {
     var count: Int { queued.count + sent.count + provisional.count + (parked?.calls.count ?? 0) }
     var provisionalTokens: Set<UInt64> { Set(provisional.map(\.request.token)) }
     var hasProvisional: Bool { !provisional.isEmpty }
-    var lacksResults: Bool { sent.contains { $0.outcome == nil } }
 
-    func hasOverdue(now: Instant) -> Bool {
-        [queued, sent, provisional, parked?.calls ?? []].joined().contains {
-            $0.request.deadline <= now
-        }
+    var nextDeadline: Instant? {
+        [queued, sent, provisional, parked?.calls ?? []].joined().lazy.map(\.request.deadline).min()
     }
 
     func hasReady(in view: LogView) -> Bool {

@@ -8,7 +8,7 @@ import MeshWire
 actor MachineDriver<State: ReplicableState> {
     /// At most one task of each kind runs.
     private enum Job: CaseIterable {
-        case follow, write, confirm, expire, rejoin
+        case follow, write, confirm, rejoin
     }
 
     private let port: MachinePort
@@ -17,6 +17,8 @@ actor MachineDriver<State: ReplicableState> {
     private var view: LogView
     private var calls: CallTable<State> = CallTable()
     private var tasks: [Job: Task<Void, Never>] = [:]
+    /// Is due no later than the first call's deadline.
+    private var timer: (deadline: Instant, task: Task<Void, Never>)?
     private var failure: HuddleError?
     /// The last command of this replica that is known to be in the log.
     private var written: CommandID
@@ -49,6 +51,7 @@ actor MachineDriver<State: ReplicableState> {
         return try await withTaskCancellationHandler {
             try await withCheckedThrowingContinuation { continuation in
                 calls.add(request, continuation)
+                armTimer(for: request.deadline)
                 startJobs()
             }
         } onCancel: {
@@ -62,16 +65,25 @@ actor MachineDriver<State: ReplicableState> {
         store.finish(with: error)
         calls.fail(with: error) { _ in true }
         for job in Job.allCases { tasks[job]?.cancel() }
+        timer.take()?.task.cancel()
     }
 
     private func cancel(_ token: UInt64) { calls.fail(with: .cancelled) { $0.token == token } }
 
-    private func adopt(_ next: LogView) {
+    /// Follows the log to a view, by way of the last write's answer; every result of a call comes from here.
+    private func adopt(_ next: LogView? = nil) {
+        if let answered = port.answered.take() { follow(answered) }
+        if let next { follow(next) }
+    }
+
+    private func follow(_ next: LogView) {
         guard failure == nil, next.serial >= view.serial else { return }
+        // Only a merge changes the result of a command, and it changes the epoch too.
+        let mayHaveMerged: Bool = next.epoch == nil || next.epoch != view.epoch
         view = next
         do {
             let (effects, isRebuilt) = try follower.follow(next.log, isPrimary: next.isPrimary)
-            calls.record(effects.results, replacingAll: isRebuilt)
+            calls.record(effects.results, replacingAll: isRebuilt && mayHaveMerged)
         } catch {
             return stop(with: error)
         }
@@ -107,7 +119,6 @@ actor MachineDriver<State: ReplicableState> {
         case .write:
             view.epoch != nil && view.absence == nil && calls.hasReady(in: view)
         case .confirm: view.isPrimary && calls.hasProvisional
-        case .expire: calls.count > 0
         case .rejoin: view.epoch != nil && view.absence != nil
         }
     }
@@ -120,13 +131,36 @@ actor MachineDriver<State: ReplicableState> {
         case .write: await writeNextBatch()
         case .confirm:
             let tokens: Set<UInt64> = calls.provisionalTokens
-            guard let confirmed = await port.confirmedView() else { return await port.pause() }
+            guard let confirmed = await port.confirmedView() else { return await port.backOff() }
             adopt(confirmed)
             if view.epoch == confirmed.epoch { calls.finalize(tokens) }
-        case .expire:
-            await port.pause()
-            let now: Instant = port.now
-            guard calls.hasOverdue(now: now) else { return }
+        case .rejoin:
+            do {
+                try await port.rejoin()
+                adopt(try await port.view())
+            } catch {
+                if error.kind == .refused { stop(with: error) }
+            }
+            if isNeeded(.rejoin) { await port.backOff() }
+        }
+    }
+
+    // MARK: Deadlines
+
+    private func armTimer(for deadline: Instant) {
+        guard failure == nil, deadline < timer?.deadline ?? .distantFuture else { return }
+        timer?.task.cancel()
+        let task: Task<Void, Never> = Task {
+            await port.sleep(until: deadline)
+            if !Task.isCancelled { await failOverdueCalls() }
+        }
+        timer = (deadline, task)
+    }
+
+    private func failOverdueCalls() async {
+        timer = nil
+        let now: Instant = port.now
+        if calls.nextDeadline ?? .distantFuture <= now {
             var error: HuddleError = .unresponsive("the room did not respond in time")
             if view.lacksDisk {
                 error = .unresponsive("no durable member was reached in time")
@@ -134,12 +168,8 @@ actor MachineDriver<State: ReplicableState> {
                 error = await port.shortage()
             }
             calls.fail(with: error) { $0.deadline <= now }
-        case .rejoin:
-            do { try await port.rejoin() } catch {
-                if error.kind == .refused { stop(with: error) }
-            }
-            await port.pause()
         }
+        if let next = calls.nextDeadline { armTimer(for: next) }
     }
 
     // MARK: Writing
@@ -198,13 +228,9 @@ actor MachineDriver<State: ReplicableState> {
         while true {
             var isAnswered: Bool = false
             do {
-                let answered: LogView = try await port.submit(
-                    .appendCommands(batch),
-                    terms: next.terms
-                )
+                try await port.submit(.appendCommands(batch), terms: next.terms)
                 isAnswered = true
-                adopt(answered)
-                recoverResults(from: answered)
+                adopt()
             } catch {
                 if let current = try? await port.view() { adopt(current) }
                 if next.isFinal, error.kind == .suspended, !view.isPrimary { return false }
@@ -231,7 +257,7 @@ actor MachineDriver<State: ReplicableState> {
             }
             isUncertain = true
             await saveSnapshotIfDue()
-            await port.pause()
+            await port.backOff()
         }
     }
 
@@ -241,16 +267,6 @@ actor MachineDriver<State: ReplicableState> {
         case .full(.log, _)?: obstacle != nil || !view.isPrimary
         default: true
         }
-    }
-
-    /// A slow replica may have skipped its own commands by a later snapshot.
-    private func recoverResults(from answered: LogView) {
-        guard calls.lacksResults, answered.epoch == view.epoch,
-            let snapshot = answered.log.machine?.snapshot,
-            var replica = try? StateReplica<State>(restoring: snapshot),
-            let effects = try? replica.advance(in: answered.log)
-        else { return }
-        calls.record(effects.results, replacingAll: false)
     }
 
     private func saveSnapshotIfDue() async {
@@ -264,9 +280,10 @@ actor MachineDriver<State: ReplicableState> {
             let replica: StateReplica<State> = store.replica
             let snapshot: MachineSnapshot = try replica.snapshot()
             for part in replica.ledger.overflow {
-                _ = try await port.submit(.listUndoneCommands(part))
+                try await port.submit(.listUndoneCommands(part))
             }
-            adopt(try await port.submit(.saveSnapshot(snapshot, replacing: machine.savedAt)))
+            try await port.submit(.saveSnapshot(snapshot, replacing: machine.savedAt))
+            adopt()
         } catch {
             if error.kind == .coding { stop(with: error) }
             if error.kind == .tooLarge { obstacle = (error, mark) }

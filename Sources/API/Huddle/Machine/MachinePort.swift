@@ -4,9 +4,10 @@ import MeshWire
 
 /// A replica's way to the ``MachineService`` of its session, from the replica's own thread.
 struct MachinePort: Sendable {
-    private static let retryInterval: Duration = .milliseconds(100)
+    private static let backoff: Duration = .milliseconds(100)
 
     let session: SessionHandle
+    let answered: AnsweredView = AnsweredView()
 
     var now: Instant { session.node.instant }
 
@@ -18,12 +19,13 @@ struct MachinePort: Sendable {
         try await session.perform { hub throws(HuddleError) in try hub.machine.view() }
     }
 
+    /// Returns when the room has answered; ``answered`` then has the view with the command.
     func submit(
         _ command: RoomCommand,
         terms: WriteTerms = WriteTerms()
-    ) async throws(HuddleError) -> LogView {
+    ) async throws(HuddleError) {
         try await session.perform { hub throws(HuddleError) in
-            try await hub.machine.submit(command, terms: terms)
+            answered.store(try await hub.machine.submit(command, terms: terms))
         }
     }
 
@@ -71,5 +73,9 @@ struct MachinePort: Sendable {
         }
     }
 
-    func pause() async { await session.node.sleep(for: Self.retryInterval) }
+    /// Returns at `deadline`, or when the task is cancelled.
+    func sleep(until deadline: Instant) async { await session.node.sleep(for: deadline - now) }
+
+    /// Waits before a request that the room has refused is made again.
+    func backOff() async { await session.node.sleep(for: Self.backoff) }
 }
