@@ -9,15 +9,13 @@ import Testing
         mutating func apply(_ amount: Int) { total += amount }
     }
 
-    /// Restarts the second member alone; a busy disk keeps it from forming a view before `resumeRoom` returns.
-    private func launchSlowly(_ stage: Stage) async throws {
+    /// Restarts the second member alone, which has no view when `resumeRoom` returns.
+    private func launchOffline(_ stage: Stage) async throws {
         await stage.isolate(1, waiting: 3)
         try await stage.members[1].stop()
-        try await stage.start(0) { _ in
-            await stage.sleep(1.9)
-            stage.simulation.participants.last?.pause(for: .milliseconds(700))
-        }
+        let start = stage.simulation.elapsed
         try await stage.restart(1)
+        #expect(stage.simulation.elapsed - start <= .milliseconds(300))
         let node = stage.members[1].node
         try #require(try await stage.wait { await node.room?.view?.leader } == nil)
     }
@@ -32,7 +30,7 @@ import Testing
         let stage = try await Stage(2, policy, isDurable: true)
         let replicas = try await stage.replicas(Tally())
         try await stage.wait { try await replicas[0].submit(5) }
-        try await launchSlowly(stage)
+        try await launchOffline(stage)
         let start = stage.simulation.elapsed
         let session = try await session("test", stage)
         let tally = try await stage.wait { try await session.replicate(Tally()) }
@@ -44,8 +42,52 @@ import Testing
 
     @Test("waits for a view to start a new one") func fresh() async throws {
         let stage = try await Stage(2, isDurable: true)
-        try await launchSlowly(stage)
+        try await launchOffline(stage)
         let session = try await session("new", stage)
         #expect(try await stage.wait { try await session.replicate(Tally()).state.total } == 0)
+    }
+
+    @Test("needs no retry for what works offline", arguments: 0..<12) func firstCall(
+        call: Int
+    ) async throws {
+        let stage = try await Stage(3, isDurable: true)
+        try await stage.run(1) { try await $0.values.set("note", to: [1]) }
+        try await launchOffline(stage)
+        let node = stage.members[1].node
+        try await stage.wait {
+            let room = try #require(await node.room)
+            let session = try await room.standingSession("test")
+            #expect(await session.values["note"]?.bytes == [1])
+            switch call {
+            case 0: try await session.values.set("note", to: [2], mergeable: true)
+            case 1: try await room.shared.values.set("note", to: [2], mergeable: true)
+            case 2: _ = try await room.start("new")
+            case 3: try await session.latest("at").set([1])
+            case 4: _ = try await session.hostedState("world", initial: 0)
+            case 5: try await node.setProfile(Profile(name: "other"))
+            case 6: try await session.join()
+            case 7: _ = try await session.log.append([1], mergeable: true)
+            case 8: try await session.send([1], to: .only([]))
+            case 9: _ = try await room.invite()
+            case 10: _ = try await room.openLobby(for: "chess")
+            default:
+                try session.post([1], mode: .unreliable)
+                try session.post([1])
+                try room.shared.post([1])
+            }
+        }
+    }
+
+    @Test("delivers what it has posted before its join") func earlyPosts() async throws {
+        let stage = try await Stage(3, isDurable: true)
+        try await stage.run(1) { try await $0.values.set("note", to: [1]) }
+        let inbox = try await stage.run(0) { await $0.messages(on: "chat") }
+        try await launchOffline(stage)
+        let session = try await session("test", stage)
+        for number: UInt8 in 1...3 { try session.post([number], on: "chat") }
+        try session.post([UInt8](repeating: 0, count: 1 << 20), on: "bulk")
+        #expect(throws: PostError.queueFull) { try session.post([1], on: "bulk") }
+        try await stage.heal()
+        #expect(inbox.drain().map(\.payload) == [[1], [2], [3]])
     }
 }

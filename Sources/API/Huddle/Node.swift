@@ -110,10 +110,13 @@ public actor Node: DriverOwner {
 
     /// Returns to the room that was stored last; returns `nil` if there is none, or it has rejected this node.
     ///
-    /// If no member is in reach, the node continues alone and merges with the others later; its writes
-    /// wait for the primary side as the policy says. Cancelling ends the attempt and keeps the stored
-    /// room. Throws `roomFile` if the stored room cannot be read.
-    public func resumeRoom() async throws(HuddleError) -> Room? { try await resumeRoom(at: []) }
+    /// A node that stores the room's state opens it within a quarter of a second, and goes on looking for the
+    /// others. Any other node looks for up to 2.5 s first. If no member is in reach, the node continues alone and
+    /// merges with the others later; its writes wait for the primary side as the policy says. Cancelling ends the
+    /// attempt and keeps the stored room. Throws `roomFile` if the stored room cannot be read.
+    public func resumeRoom() async throws(HuddleError) -> Room? {
+        try await components.membership.launch().map(room)
+    }
 
     /// Resumes the last stored room, or the last with this name, and also looks for members at these addresses.
     ///

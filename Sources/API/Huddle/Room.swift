@@ -99,7 +99,7 @@ public struct Room: Sendable {
     /// `name` has 1 to 248 bytes of UTF-8. The session has a place for each of the room's 64 members.
     ///
     /// A restarted node that has no view yet returns its stored copy at once, and joins later. Writes, locks and `send`
-    /// wait for that, whereas `post` throws. Without such a copy, the call waits for a view.
+    /// wait for that, and `post` queues reliable messages and drops fast ones. Without such a copy, the call waits for a view.
     public func standingSession(_ name: String) async throws(HuddleError) -> Session {
         session(
             try await stay.run { stay throws(HuddleError) in

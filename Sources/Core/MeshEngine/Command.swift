@@ -19,6 +19,8 @@ package enum Command: Sendable {
         state: RecoveredState? = nil,
         invites: [LastingInvites.Entry] = []
     )
+    /// Answer `resumeRoom` now if there is a stored state; the search for a view goes on.
+    case finishResuming
     /// The outcome of ``Event/store(_:)``.
     case stored(UInt64, StorageWrite.Outcome)
     /// Take a key and its programs out of the room for good. Answered by `removed`.

@@ -31,6 +31,9 @@ package final class Membership {
     /// Earlier messages get up to ten seconds, and the room two to confirm.
     private static let leaveTimeout: Duration = .seconds(12)
 
+    /// Members on a local network take a node back within this time, which spares its program a start offline.
+    private static let launchTimeout: Duration = .milliseconds(250)
+
     /// The present stay in a room, or else the next one.
     private(set) var stay: RoomStay
     /// Whether this run has upgraded a stored `available` room, whose policy is now the default.
@@ -118,6 +121,18 @@ package final class Membership {
         case .joinFailed(_, let failure)?: throw HuddleError(failure)
         default: throw port.abandoned
         }
+    }
+
+    /// Resumes the last room for an application, which shows its stored state rather than wait for absent members.
+    func launch() async throws(HuddleError) -> RoomStay? {
+        await waitForCleanup()
+        try requireNoRoom()
+        let timer: Task<Void, Never> = port.spawn { port in
+            await port.sleep(for: Self.launchTimeout)
+            if !Task.isCancelled, !port.isStopping { port.handle(.finishResuming) }
+        }
+        defer { timer.cancel() }
+        return try await resume(named: nil, at: [], choosing: nil)
     }
 
     /// Resumes a stored room; `policy` becomes its policy if nobody has ever chosen one.
@@ -375,20 +390,5 @@ package final class Membership {
         services.observers.finish()
         services.log?.finish()
         services.contents.removeAll()
-    }
-}
-
-extension Task where Failure == Never {
-    /// Waits for the result, and cancels this task if the caller is cancelled.
-    fileprivate func valuePassingCancellation(
-        isolation: isolated (any Actor)? = #isolation
-    ) async -> Success {
-        await withTaskCancellationHandler {
-            // Without naming the actor, this closure would leave it.
-            _ = isolation
-            return await value
-        } onCancel: {
-            cancel()
-        }
     }
 }

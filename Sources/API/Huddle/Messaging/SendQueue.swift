@@ -77,6 +77,8 @@ final class SendQueue: Sendable {
         var open: [SendKey] = []
         /// Where the failures of each of those go.
         var sinks: [FailureSink] = []
+        /// What was posted in the sessions that a restarted node has opened, but not joined yet.
+        var held: [SendKey: [Submission]] = [:]
         var advance: Int = 0
         /// Whether a send has bypassed the queue since the node last emptied it.
         var wasBypassed: Bool = false
@@ -220,15 +222,24 @@ final class SendQueue: Sendable {
         _ = enqueue(bytes: message.payloads.byteCount) { state in
             let used: Int = state.reservations[channel] ?? 0
             submission.failures = state.sink(of: session)
-            if submission.failures == nil {
+            let isOpen: Bool = submission.failures != nil
+            guard isOpen || state.held[session] != nil else {
                 error = .rejected(.sessionInvalidated)
-            } else if used > 0, used + submission.reservation > Self.postLimit {
-                error = .queueFull
-            } else {
-                state.reservations[channel] = used + submission.reservation
-                state.queued.submissions.append(submission)
+                return false
             }
-            return error == nil
+            // A fast message would be outdated by the time of the join.
+            guard isOpen || message.channel.lane != .fast else { return false }
+            guard used == 0 || used + submission.reservation <= Self.postLimit else {
+                error = .queueFull
+                return false
+            }
+            state.reservations[channel] = used + submission.reservation
+            if isOpen {
+                state.queued.submissions.append(submission)
+            } else {
+                state.held[session]?.append(submission)
+            }
+            return isOpen
         }
         if let error { throw error }
     }
@@ -247,12 +258,28 @@ final class SendQueue: Sendable {
 
     func isOpen(_ session: SendKey) -> Bool { state.withLock { $0.open.contains(session) } }
 
-    func open(_ session: SendKey, failures: FailureSink) {
+    /// Keeps what is posted in a session until it opens.
+    func hold(_ session: SendKey) {
         state.withLock { state in
-            guard !state.open.contains(session) else { return }
+            if !state.open.contains(session), state.held[session] == nil {
+                state.held[session] = []
+            }
+        }
+    }
+
+    func open(_ session: SendKey, failures: FailureSink) {
+        let hasReleased: Bool = state.withLock { state in
+            guard !state.open.contains(session) else { return false }
             state.open.append(session)
             state.sinks.append(failures)
+            let held: [Submission] = state.held.removeValue(forKey: session) ?? []
+            for var submission in held {
+                submission.failures = failures
+                state.queued.submissions.append(submission)
+            }
+            return !held.isEmpty
         }
+        if hasReleased { loop.wake() }
     }
 
     /// Rejects further sends in one session, or in all.
@@ -262,6 +289,10 @@ final class SendQueue: Sendable {
             where session == nil || state.open[index].session == session {
                 state.open.remove(at: index)
                 state.sinks.remove(at: index)
+            }
+            for key in state.held.keys where session == nil || key.session == session {
+                state.held[key] = nil
+                state.reservations = state.reservations.filter { $0.key.session != key }
             }
         }
     }

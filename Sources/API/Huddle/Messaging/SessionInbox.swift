@@ -100,7 +100,7 @@ final class SessionInbox {
         for (_, queue) in queues { queue.update { $0.remove(coveredBy: cut) } }
     }
 
-    /// Makes the next messages describe their senders anew.
+    /// Makes the next messages describe their senders again.
     func forgetSenders() { routes = [:] }
 
     /// Lets the application send, now that this node is a participant.

@@ -53,10 +53,11 @@ package final class SessionKeeper {
         if let stored = room.state?.session(id),
             stored.lifetime == .stored || stored.values.count > 0
         {
+            port.sends.hold(hubs[id].context.sendKey)
             joinLater(name)
             return id
         }
-        try await waitForView(until: .distantFuture)
+        try await room.waitForView(until: .distantFuture)
         return try await joinStanding(name)
     }
 
@@ -68,24 +69,17 @@ package final class SessionKeeper {
         room.joins[id] = port.spawn { _ in
             var failure: HuddleError.Kind?
             do throws(HuddleError) {
-                try await self.waitForView(until: deadline)
+                try await self.room.waitForView(until: deadline)
                 try await self.joinStanding(name)
             } catch {
                 failure = error.kind
             }
             self.room.joins[id] = nil
-            if failure == .timedOut { self.joinLater(name) }
-        }
-    }
-
-    private func waitForView(until deadline: Instant) async throws(HuddleError) {
-        while port.isRecovering || room.usableView == nil {
-            try room.require()
-            guard !Task.isCancelled else { throw .cancelled }
-            guard port.now < deadline else {
-                throw HuddleError(.timedOut, "this node has no view yet")
+            if failure == .timedOut {
+                self.joinLater(name)
+            } else if failure != nil {
+                self.port.sends.close(id)
             }
-            await port.sleep(for: .milliseconds(20))
         }
     }
 
@@ -239,6 +233,7 @@ package final class SessionKeeper {
     func joinShared() {
         guard room.isMember, !hasJoinedShared, room.joins[.shared] == nil else { return }
         let view: ViewSummary? = room.view
+        if port.isRecovering { port.sends.hold(hubs[.shared].context.sendKey) }
         room.joins[.shared] = port.spawn { _ in await self.joinShared(in: view) }
     }
 

@@ -11,6 +11,9 @@ import MeshWire
 package final class CommandRunner {
     static let timeout: Duration = .seconds(20)
 
+    /// A restarted node forms a view of its own after two seconds at the latest.
+    private static let firstViewTimeout: Duration = .seconds(3)
+
     private let room: RoomContext
     private let port: any EnginePort
     private let primary: PrimarySide
@@ -24,7 +27,7 @@ package final class CommandRunner {
         inherited = fences
     }
 
-    /// Submits a command that the engine answers with `completed`; its answer goes to ``result(of:wasMember:isCancelled:)``.
+    /// Submits a command whose answer is `completed`; that answer goes to ``result(of:wasMember:isCancelled:)``.
     ///
     /// `completion` is called once, in the middle of the port's work, and so must not call the port.
     func begin(
@@ -44,6 +47,7 @@ package final class CommandRunner {
         cancellation: Cancellation = .endsWait,
         _ make: (RequestID) -> MeshEngine.Command
     ) async throws(HuddleError) -> Committed {
+        if port.isRecovering { try await waitForFirstView(within: timeout) }
         if cancellation == .endsWait, Task.isCancelled { throw port.abandoned }
         let wasMember: Bool = room.isMember
         let request: RequestID = port.takeRequest()
@@ -100,6 +104,7 @@ package final class CommandRunner {
         isFinal: Bool? = nil,
         within timeout: Duration = .seconds(10)
     ) async throws(HuddleError) {
+        if port.isRecovering { try await waitForFirstView(within: timeout) }
         let level: ReadLevel = isFinal ?? port.writesAreFinal ? .final : .linearizable
         let event: Event? = await port.perform(within: timeout) { .read($0, level) }
         guard case .readReady(_, let result)? = event else {
@@ -130,6 +135,13 @@ package final class CommandRunner {
         error.description += "; the write may still be applied"
         error.mayTakeEffect = true
         throw error
+    }
+
+    /// Consensus refuses every request of a node that has restarted and is in no view yet.
+    private func waitForFirstView(within timeout: Duration) async throws(HuddleError) {
+        // If no view comes, that refusal explains why.
+        try? await room.waitForView(until: port.now + min(timeout, Self.firstViewTimeout))
+        try room.require()
     }
 
     private func decode(_ event: Event) throws(HuddleError) -> Committed {

@@ -22,6 +22,9 @@ final class RoomContext {
     var journalLimiter: TokenBucket = TokenBucket(CommandType.journalPace)
     var stateLimiter: TokenBucket = TokenBucket(CommandType.statePace)
 
+    /// The timers of those who wait for a view; cancelling one wakes its waiter.
+    private var viewTimers: [Task<Void, Never>] = []
+
     init(port: any EnginePort, number: UInt64) {
         self.port = port
         self.number = number
@@ -49,6 +52,22 @@ final class RoomContext {
         if !joins.isEmpty { await joins[session]?.value }
     }
 
+    /// Waits until a restarted node is in its first view.
+    func waitForView(until deadline: Instant) async throws(HuddleError) {
+        while port.isRecovering || usableView == nil {
+            try require()
+            guard !Task.isCancelled else { throw .cancelled }
+            let remaining: Duration = min(deadline - port.now, .seconds(86_400))
+            guard remaining > .zero else {
+                throw HuddleError(.timedOut, "this node has no view yet")
+            }
+            let timer: Task<Void, Never> = port.spawn { await $0.sleep(for: remaining) }
+            viewTimers.append(timer)
+            await timer.valuePassingCancellation()
+            viewTimers.removeAll { $0 == timer }
+        }
+    }
+
     /// Copies the name out of the room's state, which is gone by the time the node learns of its removal.
     func rememberName() { if !name.isEmpty { givenName = name } }
 
@@ -57,10 +76,16 @@ final class RoomContext {
         isJoined = phase == .joined
     }
 
-    func install(_ view: ViewSummary) { self.view = view }
+    func install(_ view: ViewSummary) {
+        self.view = view
+        wakeWaiters()
+    }
 
     func end() {
         isOver = true
         view = nil
+        wakeWaiters()
     }
+
+    private func wakeWaiters() { for timer in exchange(&viewTimers, with: []) { timer.cancel() } }
 }
