@@ -132,6 +132,50 @@ struct RoomComponentTests {
         #expect(hub.context.local != nil)
     }
 
+    @Test("a new lobby ends the last one, whose handle cannot close it") func lobby() async throws {
+        let (node, _) = try await FakeNode.playing()
+        let first = try node.stay.lobby.open(for: "a", named: nil, capacity: 2)
+        let second = try node.stay.lobby.open(for: "a", named: nil, capacity: 2)
+        #expect(await first.requests.remaining.isEmpty)
+        let before = node.port.commands.count
+        node.stay.lobby.close(first.id)
+        #expect(node.port.commands.count == before)
+        node.membership.didReach(.left(.leaving))
+        #expect(await second.requests.remaining.isEmpty)
+    }
+
+    @Test("a search for lobbies lasts a minute at most") func browser() async throws {
+        let port = try FakePort()
+        port.respond = { command in
+            guard case .lobby(.browse(let request, _, let duration)) = command else { return nil }
+            #expect(duration == .seconds(60))
+            return .lobby(.found(request, []))
+        }
+        #expect(await LobbyBrowser(port: port).rooms(for: "a", within: .seconds(1e9)).isEmpty)
+    }
+
+    @Test("the log reports a path when it changes, and a copied identity once a minute")
+    func eventLog() async throws {
+        let (node, _) = try await FakeNode.playing()
+        let (events, continuation) = AsyncStream.makeStream(of: LogEvent.self)
+        let log = EventLog(
+            port: node.port,
+            offlineName: { _ in "" },
+            handler: { continuation.yield($0) }
+        )
+        let address = SocketAddress(10, 0, 0, 2, port: 9)
+        let changes: [PeerChange] = [
+            .connected(address), .connected(address), .replacedLocalNode, .replacedLocalNode,
+            .connected(address.with(port: 8)),
+        ]
+        for change in changes {
+            log.record(change, of: FakePort.peer.nodeID, among: node.stay.members)
+        }
+        var kinds: [LogEvent.Kind] = []
+        for await event in events.prefix(3) { kinds.append(event.kind) }
+        #expect(kinds == [.path, .duplicateIdentity, .path])
+    }
+
     @Test("an owed end waits for the primary side") func owed() async throws {
         let (node, hub) = try await FakeNode.playing()
         func hasEnd() -> Bool {

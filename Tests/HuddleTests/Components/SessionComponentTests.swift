@@ -2,6 +2,7 @@ import MeshConsensus
 import MeshContent
 import MeshEngine
 import MeshMessaging
+import MeshMessaging
 import MeshNet
 import MeshPlayback
 import MeshSession
@@ -100,6 +101,30 @@ struct SessionComponentTests {
         try await hub.context.submit(.giveLead(to: peer.id))
         try await hub.context.submit(.put(key: "a", value: [1]))
         #expect(changes.drain().map(\.isLocal) == [true, false])
+    }
+
+    @Test("a hosted state takes no update until the wait for the others' copies is over")
+    func hostedState() async throws {
+        node.port.respond = { command in
+            guard case .messaging(.setLatest(let request, _, _, _)) = command else {
+                return node.port.commit(command)
+            }
+            return .messaging(.finished(request, SendReport()))
+        }
+        let copy = try await hub.hosted.open("world", initial: [1])
+        #expect(copy.contents.tenure == nil)
+        await node.port.waitFor {
+            if case .messaging(.setLatest(_, _, _, let value)) = $0 {
+                !value.isEmpty
+            } else {
+                false
+            }
+        }
+        let tenure = try #require(copy.contents.tenure)
+        hub.hosted.receive([0xff], named: "\u{1}world", from: .zero)
+        #expect(copy.write([2], in: tenure))
+        try await node.stay.sessions.leave(id)
+        #expect(!copy.write([3], in: tenure) && copy.contents.version.payload == [2])
     }
 
     @Test("a reader of a latest value begins with the present ones") func latest() throws {
