@@ -46,29 +46,32 @@ import Testing
         #expect(worlds[2].value == 101)
     }
 
-    @Test("a host that was frozen gives up what it has written meanwhile") func frozen()
-        async throws
-    {
-        let stage = try await Stage(3)
+    @Test(
+        "a host that was frozen continues from the others' value, whoever wins the merge",
+        arguments: [2, 3]
+    )
+    func frozen(count: Int) async throws {
+        let stage = try await Stage(count)
         let worlds = try await open(stage)
         stage.members[0].pause(for: .seconds(4))
-        await stage.advance(1)
-        for _ in 0..<9 { try worlds[0].update { $0 -= 1 } }
-        try worlds[1].update { $0 = 5 }
+        await stage.advance(2)
+        #expect(try worlds[1].update { $0 = 5 })
         await stage.advance(6)
-        #expect(worlds.map(\.value) == [5, 5, 5] && worlds.map(\.isHost) == [false, true, false])
+        #expect(worlds.allSatisfy { $0.value == 5 } && worlds.count(where: \.isHost) == 1)
     }
 
-    @Test("the side that wins a merge keeps its value, although the other has had more updates")
-    func merge() async throws {
+    @Test(
+        "after a partition, the value remains whose updates have had more players",
+        arguments: [(9, 5), (11, -11)]
+    )
+    func merge(updatesAlone: Int, expected: Int) async throws {
         let stage = try await Stage(3)
         let worlds = try await open(stage)
         await stage.isolate(2)
-        for _ in 0..<9 { try worlds[2].update { $0 -= 1 } }
-        try worlds[0].update { $0 = 5 }
-        try #require(worlds[2].value == -9)
+        for _ in 0..<updatesAlone { try worlds[2].update { $0 -= 1 } }
+        for _ in 0..<5 { try worlds[0].update { $0 += 1 } }
         try await stage.heal()
-        #expect(worlds.map(\.value) == [5, 5, 5])
+        #expect(worlds.allSatisfy { $0.value == expected })
     }
 
     @Test("a participant that never opens it delays the host by a second") func bystander()

@@ -112,7 +112,7 @@ struct SessionComponentTests {
             return .messaging(.finished(request, SendReport()))
         }
         let copy = try await hub.hosted.open("world", initial: [1])
-        #expect(copy.contents.tenure == nil)
+        #expect(!copy.contents.isWritable)
         await node.port.waitFor {
             if case .messaging(.setLatest(_, _, _, let value)) = $0 {
                 !value.isEmpty
@@ -120,11 +120,10 @@ struct SessionComponentTests {
                 false
             }
         }
-        let tenure = try #require(copy.contents.tenure)
         hub.hosted.receive([0xff], named: "\u{1}world", from: .zero)
-        #expect(copy.write([2], in: tenure))
+        #expect(copy.write([2], after: 0) && !copy.write([3], after: 0))
         try await node.stay.sessions.leave(id)
-        #expect(!copy.write([3], in: tenure) && copy.contents.version.payload == [2])
+        #expect(!copy.write([3], after: 1) && copy.contents.version.payload == [2])
     }
 
     @Test("a reader of a latest value begins with the present ones") func latest() throws {

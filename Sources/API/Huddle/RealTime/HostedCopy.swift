@@ -5,8 +5,10 @@ struct HostedVersion: Sendable {
     /// Leaves room for a header within the limit of a latest value.
     static let payloadLimit: Int = 8000
 
-    /// The number of updates that have led to it, under all hosts.
-    var number: UInt64
+    /// The updates that have led to it under all hosts, each counted once for every participant in reach.
+    ///
+    /// Of two versions, the one with more progress costs the players less to keep.
+    var progress: UInt64
     var payload: [UInt8]
 }
 
@@ -16,25 +18,31 @@ final class HostedCopy: Sendable {
         var version: HostedVersion
         /// Counts the changes of ``version`` on this node.
         var revision: UInt64 = 0
-        /// Names the period in which this node may write; `nil` while it may not.
-        var tenure: UInt64?
+        var isWritable: Bool = false
+        /// The participants in reach.
+        var audience: UInt64 = 1
     }
 
     private let state: Mutex<Contents>
     private let didWrite: @Sendable () -> Void
 
     init(initial payload: [UInt8], didWrite: @escaping @Sendable () -> Void) {
-        state = Mutex(Contents(version: HostedVersion(number: 0, payload: payload)))
+        state = Mutex(Contents(version: HostedVersion(progress: 0, payload: payload)))
         self.didWrite = didWrite
     }
 
     var contents: Contents { state.withLock { $0 } }
 
-    /// Takes the application's next value, unless the tenure in which it read the last one is over.
-    func write(_ payload: [UInt8], in tenure: UInt64) -> Bool {
+    /// Takes the application's next value, unless the revision that it has read is outdated.
+    func write(_ payload: [UInt8], after revision: UInt64) -> Bool {
         let isWritten: Bool = state.withLock { contents in
-            guard contents.tenure == tenure else { return false }
-            contents.version = HostedVersion(number: contents.version.number &+ 1, payload: payload)
+            guard contents.isWritable, contents.revision == revision else { return false }
+            // A peer can report any progress.
+            let step: UInt64 = min(contents.audience, .max - contents.version.progress)
+            contents.version = HostedVersion(
+                progress: contents.version.progress + step,
+                payload: payload
+            )
             contents.revision += 1
             return true
         }
@@ -42,13 +50,22 @@ final class HostedCopy: Sendable {
         return isWritten
     }
 
-    func adopt(_ version: HostedVersion) {
+    /// Takes another participant's version unless this one is ahead, and returns whether it did.
+    ///
+    /// In a tie, the host's version wins.
+    @discardableResult
+    func adopt(_ version: HostedVersion) -> Bool {
         state.withLock { contents in
-            assert(contents.tenure == nil, "only the application changes a host's value")
+            let own: UInt64 = contents.version.progress
+            guard version.progress > own || version.progress == own && !contents.isWritable
+            else { return false }
             contents.version = version
             contents.revision += 1
+            return true
         }
     }
 
-    func setTenure(_ tenure: UInt64?) { state.withLock { $0.tenure = tenure } }
+    func setAudience(_ count: Int) { state.withLock { $0.audience = UInt64(max(count, 1)) } }
+
+    func setWritable(_ isWritable: Bool) { state.withLock { $0.isWritable = isWritable } }
 }

@@ -5,8 +5,8 @@ import MeshWire
 
 /// Keeps one ``HostedCopy`` in step with the host's, and takes the value over when this node becomes the host.
 ///
-/// Every participant shows its copy as a latest value. The host shows each update. The others show theirs only
-/// when the host changes, as an offer to the new one, which continues from the offer with the most updates.
+/// Every participant shows its copy as a latest value, and no copy's progress ever falls. The host shows each
+/// update. The others show theirs only as an offer, to a new host or to one that turns out to be behind.
 final class HostedReplica {
     private struct Report {
         /// The host to which the copy is offered; `nil` if the sender is the host.
@@ -24,7 +24,7 @@ final class HostedReplica {
             let addressee: ParticipantID = try reader.read()
             successor = addressee == .zero ? nil : addressee
             version = HostedVersion(
-                number: try reader.read(),
+                progress: try reader.read(),
                 payload: try reader.readBlob(limit: HostedVersion.payloadLimit)
             )
         }
@@ -34,7 +34,7 @@ final class HostedReplica {
             var writer: ByteWriter = ByteWriter()
             writer.write(serial)
             writer.write(successor ?? .zero)
-            writer.write(version.number)
+            writer.write(version.progress)
             writer.writeBlob(version.payload)
             return writer.bytes
         }
@@ -73,14 +73,12 @@ final class HostedReplica {
     func review(host: ParticipantID?) {
         let me: ParticipantID? = session.local?.participantID
         let isSameParticipant: Bool = exchange(&local, with: me) == me
+        copy.setAudience(session.state?.participants.count(where: \.isPresent) ?? 0)
         guard let me, let host else { return become(.outside) }
         guard host == me else {
             guard role != .follower(of: host) || !isSameParticipant else { return }
             become(.follower(of: host))
-            // What the host showed before a separation is old, so only a copy without a history takes it.
-            if copy.contents.revision == 0, let shown = report(of: host), shown.successor == nil {
-                copy.adopt(shown.version)
-            }
+            if let shown = report(of: host), shown.successor == nil { copy.adopt(shown.version) }
             return show(offeredTo: host)
         }
         if role != .successor && role != .host || !isSameParticipant { beginTakeover() }
@@ -90,10 +88,16 @@ final class HostedReplica {
     func receive(_ bytes: [UInt8], from sender: ParticipantID) {
         guard let report = try? Report(decoding: bytes) else { return }
         switch role {
-        case .follower(of: sender): if report.successor == nil { copy.adopt(report.version) }
+        case .follower(of: sender):
+            // A host that was frozen can win the merge, and has then missed the play.
+            guard report.successor == nil, !copy.adopt(report.version) else { return }
+            if copy.contents.revision != shownRevision { show(offeredTo: sender) }
         case .successor: takeOver(isTimeUp: false)
-        // The sender has just learned of this host, and may have ignored its last value.
-        case .host: if report.successor == local { show(offeredTo: nil) }
+        case .host:
+            guard report.successor == local else { return }
+            copy.adopt(report.version)
+            // The sender may have ignored the last value, before it knew of this host.
+            show(offeredTo: nil)
         case .follower, .outside: break
         }
     }
@@ -106,7 +110,7 @@ final class HostedReplica {
     private func become(_ next: Role) {
         role = next
         timer.take()?.cancel()
-        copy.setTenure(next == .host ? port.takeRequest() : nil)
+        copy.setWritable(next == .host)
     }
 
     private func beginTakeover() {
@@ -124,11 +128,7 @@ final class HostedReplica {
             .filter { $0.isPresent && !$0.declinesHosting && $0.id != local }.map(\.id)
         let offers: [Report] = others.compactMap(report).filter { $0.successor == local }
         guard isTimeUp || offers.count == others.count else { return }
-        if let newest = offers.map(\.version).max(by: { $0.number < $1.number }),
-            newest.number > copy.contents.version.number
-        {
-            copy.adopt(newest)
-        }
+        for offer in offers { copy.adopt(offer.version) }
         become(.host)
         show(offeredTo: nil)
     }

@@ -4,7 +4,7 @@ import Synchronization
 /// A value that the session's host changes and all participants see, such as a game's world; see <doc:RealTime>.
 ///
 /// When the host changes, the new one continues from the newest value that any participant in reach has.
-/// The value is not stored, and a partition's losing side gives up its own. Neither reading nor updating suspends.
+/// After a partition, the value with more play behind it remains. It is not stored. Neither reading nor updating suspends.
 public final class HostedState<Value: Codable & Sendable>: Sendable {
     private let copy: HostedCopy
     /// Keeps the node running.
@@ -23,7 +23,7 @@ public final class HostedState<Value: Codable & Sendable>: Sendable {
     public var value: Value { decode(copy.contents) }
 
     /// Whether ``update(_:)`` takes effect: this participant is the host, and has taken the value over.
-    public var isHost: Bool { copy.contents.tenure != nil }
+    public var isHost: Bool { copy.contents.isWritable }
 
     /// Changes the value and sends it to the others if this participant is the host; otherwise it does nothing.
     ///
@@ -36,10 +36,10 @@ public final class HostedState<Value: Codable & Sendable>: Sendable {
     public func update(_ change: (inout Value) -> Void) throws(MessengerError) -> Bool {
         try updating.withLock { _ throws(MessengerError) in
             let contents: HostedCopy.Contents = copy.contents
-            guard let tenure = contents.tenure else { return false }
+            guard contents.isWritable else { return false }
             var next: Value = decode(contents)
             change(&next)
-            return copy.write(try Self.encode(next), in: tenure)
+            return copy.write(try Self.encode(next), after: contents.revision)
         }
     }
 
