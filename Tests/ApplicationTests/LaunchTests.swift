@@ -12,7 +12,7 @@ import Testing
     /// Restarts the second member alone, which has no view when `resumeRoom` returns.
     private func launchOffline(_ stage: Stage) async throws {
         await stage.isolate(1, waiting: 3)
-        try await stage.members[1].stop()
+        await stage.members[1].kill()
         let start = stage.simulation.elapsed
         try await stage.restart(1)
         #expect(stage.simulation.elapsed - start <= .milliseconds(300))
@@ -38,6 +38,22 @@ import Testing
         try await stage.wait { try await tally.submit(1, mergeable: true) }
         try await stage.heal()
         #expect(replicas[0].state.total == 6 && tally.failure == nil)
+    }
+
+    @Test("shows the command that it had confirmed just before it ended", arguments: [false, true])
+    func lastCommand(isKilled: Bool) async throws {
+        let stage = try await Stage(3, isDurable: true)
+        _ = try await stage.replicas(Tally())
+        await stage.isolate(1, waiting: 3)
+        for total in 0..<3 {
+            let tally = try await stage.run(1) { try await $0.replicate(Tally()) }
+            #expect(tally.state.total == total)
+            try await stage.wait { try await tally.submit(1, mergeable: true) }
+            if isKilled { await stage.members[1].kill() } else { try await stage.members[1].stop() }
+            let start = stage.simulation.elapsed
+            try await stage.restart(1)
+            #expect(stage.simulation.elapsed - start <= .milliseconds(300))
+        }
     }
 
     @Test("waits for a view to start a new one") func fresh() async throws {

@@ -110,8 +110,8 @@ public actor Node: DriverOwner {
 
     /// Returns to the room that was stored last; returns `nil` if there is none, or it has rejected this node.
     ///
-    /// A node that stores the room's state opens it within a quarter of a second, and goes on looking for the
-    /// others. Any other node looks for up to 2.5 s first. If no member is in reach, the node continues alone and
+    /// A node that stores the room's state looks for the others for a quarter of a second before it opens its own
+    /// copy, and any other node for up to 2.5 s. If no member is in reach, the node continues alone and
     /// merges with the others later; its writes wait for the primary side as the policy says. Cancelling ends the
     /// attempt and keeps the stored room. Throws `roomFile` if the stored room cannot be read.
     public func resumeRoom() async throws(HuddleError) -> Room? {

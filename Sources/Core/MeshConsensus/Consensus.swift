@@ -77,6 +77,11 @@ package struct Consensus<Machine: StateMachine>: ~Copyable, Sendable {
         at(now) { $0.recover(state, within: window) }
     }
 
+    /// Ends the window of ``recover(_:within:now:)`` early.
+    package mutating func stopWaitingForQuorum(now: Instant) {
+        at(now) { $0.stopWaitingForQuorum() }
+    }
+
     /// Whether the process has recovered a state and is in no view yet.
     package var isRecovering: Bool { core.joiner.recovery != nil }
 

@@ -98,6 +98,8 @@ struct Coordinator: Sendable {
         if joiner.recovery != nil { context.become(.suspended) }
     }
 
+    mutating func stopWaitingForQuorum() { joiner.stopWaitingForQuorum(now: context.now) }
+
     mutating func join(via process: ProcessID) {
         guard joiner.mayJoin(context), process.tag != context.me.tag else { return }
         joiner.add(process, now: context.now)

@@ -19,7 +19,7 @@ package enum Command: Sendable {
         state: RecoveredState? = nil,
         invites: [LastingInvites.Entry] = []
     )
-    /// Answer `resumeRoom` now if there is a stored state; the search for a view goes on.
+    /// Answer `resumeRoom` as soon as the stored state can be shown, without waiting for absent members.
     case finishResuming
     /// The outcome of ``Event/store(_:)``.
     case stored(UInt64, StorageWrite.Outcome)

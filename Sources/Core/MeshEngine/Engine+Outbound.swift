@@ -17,10 +17,7 @@ extension Engine {
             createRoom(name, policy, request: request, now: now)
         case .resumeRoom(let request, let record, let state, let invites):
             resume(record, from: state, invites: invites, request: request, now: now)
-        case .finishResuming:
-            if lifecycle.isResuming, runtime?.consensus.role == .suspended {
-                transition(.stalled, now: now)
-            }
+        case .finishResuming: finishResuming(now: now)
         case .stored(let id, let outcome):
             runtime?.consensus.finishWrite(id, outcome, now: now)
             if outcome != .stored { transition(.stalled, now: now) }

@@ -71,6 +71,8 @@ struct Joiner: Sendable {
         recovery = context.view.map { Recovery(in: $0, within: window, context) }
     }
 
+    mutating func stopWaitingForQuorum(now: Instant) { recovery?.stopWaiting(now: now) }
+
     /// Makes a process the next to ask.
     mutating func add(_ process: ProcessID, now: Instant) {
         contacts = [process] + contacts.filter { $0 != process }.prefix(Self.contactLimit - 1)

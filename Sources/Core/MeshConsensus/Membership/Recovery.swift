@@ -14,7 +14,7 @@ struct Recovery: Sendable {
     /// When the next campaign would be due without any slack.
     private var pauseEnd: Instant
     /// When to go on without a quorum.
-    private let deadline: Instant
+    private var deadline: Instant
 
     init(in view: View, within window: Duration, _ context: Context) {
         protected =
@@ -36,6 +36,11 @@ struct Recovery: Sendable {
             deadline + Timeout.longestRecoveryDownload
         )
         return !hasDiverged && context.now < max(end, extended)
+    }
+
+    mutating func stopWaiting(now: Instant) {
+        deadline = min(deadline, now)
+        nextCampaign = min(nextCampaign, now)
     }
 
     mutating func diverge() { hasDiverged = true }

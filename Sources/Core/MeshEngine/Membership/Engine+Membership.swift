@@ -47,6 +47,18 @@ extension Engine {
         if roster?.secret.generation == record.secret.generation { keeper?.recover(invites) }
     }
 
+    mutating func finishResuming(now: Instant) {
+        guard lifecycle.isResuming, let runtime, runtime.consensus.role == .suspended else {
+            return
+        }
+        if runtime.consensus.applied == runtime.consensus.head {
+            transition(.stalled, now: now)
+        } else if links.isEmpty {
+            // The log ends with entries that may have been acknowledged, and only a view applies them.
+            runtime.consensus.stopWaitingForQuorum(now: now)
+        }
+    }
+
     mutating func join(
         _ target: JoinTarget,
         at addresses: [SocketAddress],
