@@ -60,18 +60,42 @@ import Testing
         #expect(worlds.allSatisfy { $0.value == 5 } && worlds.count(where: \.isHost) == 1)
     }
 
-    @Test(
-        "after a partition, the value remains whose updates have had more players",
-        arguments: [(9, 5), (11, -11)]
-    )
-    func merge(updatesAlone: Int, expected: Int) async throws {
+    /// Adds each participant's amount in every frame in which it is a host.
+    private func play(
+        _ worlds: [HostedState<Int>],
+        adding amounts: [Int],
+        for seconds: Double,
+        on stage: Stage
+    ) async throws {
+        for _ in 0..<Int(seconds * 30) {
+            for (world, amount) in zip(worlds, amounts) { try world.update { $0 += amount } }
+            await stage.advance(1.0 / 30)
+        }
+    }
+
+    @Test("the primary side's value outlasts that of a host who has played on alone")
+    func primarySide() async throws {
         let stage = try await Stage(3)
         let worlds = try await open(stage)
-        await stage.isolate(2)
-        for _ in 0..<updatesAlone { try worlds[2].update { $0 -= 1 } }
-        for _ in 0..<5 { try worlds[0].update { $0 += 1 } }
+        try await play(worlds, adding: [1], for: 0.5, on: stage)
+        await stage.isolate(0, waiting: 0)
+        try await play(worlds, adding: [-1, 1], for: 4, on: stage)
+        let kept = worlds[1].value
         try await stage.heal()
-        #expect(worlds.allSatisfy { $0.value == expected })
+        #expect(kept > 100 && worlds.allSatisfy { $0.value == kept })
+    }
+
+    @Test("without a primary side, the value that was played for longer remains", arguments: 0..<3)
+    func noPrimarySide(longest: Int) async throws {
+        let stage = try await Stage(3)
+        let worlds = try await open(stage)
+        stage.simulation.network.partition([stage.members[0]], [stage.members[1]])
+        await stage.advance(3)
+        try await play(worlds, adding: [1, 2, 3], for: 1, on: stage)
+        try await play([worlds[longest]], adding: [100], for: 1, on: stage)
+        let kept = worlds[longest].value
+        try await stage.heal()
+        #expect(kept > 3000 && worlds.allSatisfy { $0.value == kept })
     }
 
     @Test("a participant that never opens it delays the host by a second") func bystander()

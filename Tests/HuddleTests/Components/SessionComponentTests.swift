@@ -121,9 +121,9 @@ struct SessionComponentTests {
             }
         }
         hub.hosted.receive([0xff], named: "\u{1}world", from: .zero)
-        #expect(copy.write([2], after: 0) && !copy.write([3], after: 0))
+        #expect(copy.write([2], after: 0, now: .zero) && !copy.write([3], after: 0, now: .zero))
         try await node.stay.sessions.leave(id)
-        #expect(!copy.write([3], after: 1) && copy.contents.version.payload == [2])
+        #expect(!copy.write([3], after: 1, now: .zero) && copy.contents.version.payload == [2])
     }
 
     @Test("a reader of a latest value begins with the present ones") func latest() throws {

@@ -5,7 +5,7 @@ import MeshWire
 
 /// Keeps one ``HostedCopy`` in step with the host's, and takes the value over when this node becomes the host.
 ///
-/// Every participant shows its copy as a latest value, and no copy's progress ever falls. The host shows each
+/// Every participant shows its copy as a latest value, and no copy's age ever falls. The host shows each
 /// update. The others show theirs only as an offer, to a new host or to one that turns out to be behind.
 final class HostedReplica {
     private struct Report {
@@ -24,7 +24,7 @@ final class HostedReplica {
             let addressee: ParticipantID = try reader.read()
             successor = addressee == .zero ? nil : addressee
             version = HostedVersion(
-                progress: try reader.read(),
+                age: try reader.read(),
                 payload: try reader.readBlob(limit: HostedVersion.payloadLimit)
             )
         }
@@ -34,7 +34,7 @@ final class HostedReplica {
             var writer: ByteWriter = ByteWriter()
             writer.write(serial)
             writer.write(successor ?? .zero)
-            writer.write(version.progress)
+            writer.write(version.age)
             writer.writeBlob(version.payload)
             return writer.bytes
         }
@@ -73,7 +73,7 @@ final class HostedReplica {
     func review(host: ParticipantID?) {
         let me: ParticipantID? = session.local?.participantID
         let isSameParticipant: Bool = exchange(&local, with: me) == me
-        copy.setAudience(session.state?.participants.count(where: \.isPresent) ?? 0)
+        copy.setPrimary(session.room.view?.isPrimary == true)
         guard let me, let host else { return become(.outside) }
         guard host == me else {
             guard role != .follower(of: host) || !isSameParticipant else { return }
@@ -90,7 +90,9 @@ final class HostedReplica {
         switch role {
         case .follower(of: sender):
             // A host that was frozen can win the merge, and has then missed the play.
-            guard report.successor == nil, !copy.adopt(report.version) else { return }
+            guard report.successor == nil, !copy.adopt(report.version, updatedAt: port.now) else {
+                return
+            }
             if copy.contents.revision != shownRevision { show(offeredTo: sender) }
         case .successor: takeOver(isTimeUp: false)
         case .host:

@@ -4,7 +4,7 @@ import Synchronization
 /// A value that the session's host changes and all participants see, such as a game's world; see <doc:RealTime>.
 ///
 /// When the host changes, the new one continues from the newest value that any participant in reach has.
-/// After a partition, the value with more play behind it remains. It is not stored. Neither reading nor updating suspends.
+/// After a partition, the value that was played for longer remains. It is not stored. Neither reading nor updating suspends.
 public final class HostedState<Value: Codable & Sendable>: Sendable {
     private let copy: HostedCopy
     /// Keeps the node running.
@@ -39,7 +39,11 @@ public final class HostedState<Value: Codable & Sendable>: Sendable {
             guard contents.isWritable else { return false }
             var next: Value = decode(contents)
             change(&next)
-            return copy.write(try Self.encode(next), after: contents.revision)
+            return copy.write(
+                try Self.encode(next),
+                after: contents.revision,
+                now: session.node.instant
+            )
         }
     }
 

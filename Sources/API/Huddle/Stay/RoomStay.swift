@@ -182,8 +182,8 @@ package final class RoomStay {
         let isStateChanged: Bool = exchange(&isStateChanged, with: false)
         guard exchange(&isViewChanged, with: false) || isStateChanged else { return }
         for hub in hubs.running { hub.machine.publish() }
-        guard isStateChanged else { return }
         for hub in hubs.running { hub.publishHost() }
+        guard isStateChanged else { return }
         for hub in hubs.running {
             hub.journal.publish()
             hub.participants.publishList()
