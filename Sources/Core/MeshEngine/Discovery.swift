@@ -24,8 +24,8 @@ enum DiscoveryHint: Sendable {
     case invite(InviteBeacon, SocketAddress)
     /// A certificate from a node that has the room's first secret.
     case introduction([UInt8])
-    /// A datagram of a lobby, which is not checked yet.
-    case lobby([UInt8], SocketAddress)
+    /// A datagram of a lobby, of which only the header is checked.
+    case lobby(LobbyMessageKind, [UInt8], SocketAddress)
 }
 
 /// Sealed beacons for members, invite beacons and probes for guests (`10-security.md` §8).
@@ -262,7 +262,13 @@ struct Discovery: Sendable {
                 return nil
             }
             return .introduction(certificate)
-        case .lobby: return .lobby(datagram.copied, source)
+        case .lobby:
+            let bytes: [UInt8] = datagram.copied
+            guard let kind = LobbyMessageKind(of: bytes) else {
+                statistics.malformed += 1
+                return nil
+            }
+            return .lobby(kind, bytes, source)
         case .hello, .retry, .first, .second, .third, .data, nil:
             statistics.malformed += 1
             return nil

@@ -45,7 +45,8 @@ extension Engine {
             )
         case .invite(let beacon, let address):
             search?.dial(address, beacon: beacon, endpoint: &endpoint, now: now)
-        case .lobby(let datagram, let source): receive(lobby: datagram, from: source, now: now)
+        case .lobby(let kind, let datagram, let source):
+            receive(kind, datagram, from: source, now: now)
         case .introduction(let certificate):
             perform(
                 keeper?.receive(introduction: certificate, endpoint: &endpoint, now: now),

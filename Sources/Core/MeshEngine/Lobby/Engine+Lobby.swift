@@ -42,12 +42,16 @@ extension Engine {
         }
     }
 
-    mutating func receive(lobby datagram: [UInt8], from source: SocketAddress, now: Instant) {
-        switch LobbyMessageKind(of: datagram) {
+    mutating func receive(
+        _ kind: LobbyMessageKind,
+        _ datagram: [UInt8],
+        from source: SocketAddress,
+        now: Instant
+    ) {
+        switch kind {
         case .listing: lobbyGuest.receiveListing(datagram, from: source, own: identity.nodeID)
         case .request: emit(lobbyHost.receive(datagram, from: source, players: players, now: now))
         case .answer: emit(lobbyGuest.receiveAnswer(datagram, from: source, now: now))
-        case nil: break
         }
     }
 
