@@ -157,6 +157,30 @@ struct LaneComponentTests {
         #expect(isWhole && !sender.hasLatest(on: 2))
     }
 
+    @Test(
+        "a fast message that has begun outlasts its deadline, and one that has not is dropped whole"
+    )
+    func begunMessage() throws {
+        let (sender, frames) = (FastSender(configuration: .init()), ControlFrames())
+        for number: UInt64 in 0..<2 {
+            try sender.send(
+                [UInt8](repeating: 7, count: 15_000),
+                as: SendToken(channel: 2, number: number),
+                options: SendOptions(lane: .fast),
+                now: .zero
+            )
+        }
+        let packet = PacketBuilder()
+        var now = Instant.zero
+        while !sender.isEmpty {
+            packet.begin(capacity: 1200)
+            sender.write(into: packet, now: now)
+            now += .milliseconds(100)
+            sender.advance(frames: frames, now: now)
+        }
+        #expect(sender.counts == (sent: 1, dropped: 1))
+    }
+
     @Test("the receiver orders messages, skips cancelled ones, and closes after the last")
     func receiver() throws {
         let output = LaneOutput()

@@ -10,6 +10,9 @@ public enum Lane: UInt8, Sendable {
 
 /// What a send asks for besides its bytes.
 package struct SendOptions: Hashable, Sendable {
+    /// The most bytes of a message on the fast lane.
+    package static var fastLimit: Int { FastSender.messageLimit }
+
     /// The lane.
     package var lane: Lane
     /// Whether the message waits for the earlier ones of its channel at the receiver.

@@ -6,7 +6,9 @@ struct LatestFragment: Hashable, Sendable {
     let index: UInt8
 }
 
-/// Sends the messages of the fast lane: once, newest first when not all fit, and never late.
+/// Sends the messages of the fast lane: once, newest first when not all fit, and never begun late.
+///
+/// A message that has begun is finished, because its first fragments are useless without the rest.
 ///
 /// A `latest` value is also kept. When its key has been still for a while, its unacknowledged
 /// fragments are repeated until the peer has them.
@@ -47,7 +49,7 @@ final class FastSender {
     private struct Pending: Sendable {
         let message: Message
         let token: UInt64
-        let expires: Instant
+        var expires: Instant
         var nextFragment: Int = 0
     }
 
@@ -63,6 +65,10 @@ final class FastSender {
         func lacks(_ fragment: Int) -> Bool { acknowledged >> fragment & 1 == 0 }
     }
 
+    static let messageLimit: Int = Message.fragmentBytes * Limits.fastFragments
+
+    /// A message that has begun is given up only if the link carries nothing for this long.
+    private static let fragmentWait: Duration = .seconds(1)
     private static let countLimit: Int = 256
     private static let byteLimit: Int = 1 << 20
 
@@ -98,7 +104,7 @@ final class FastSender {
         options: SendOptions,
         now: Instant
     ) throws(SendError) {
-        let limit: Int = Message.fragmentBytes * Limits.fastFragments
+        let limit: Int = Self.messageLimit
         guard bytes.count <= limit else { throw .tooLarge(size: bytes.count, limit: limit) }
         let (channel, key): (ChannelNumber, UInt64) = (token.channel, options.key)
         let sequence: UInt64 = sequences[channel]?[key] ?? 0
@@ -127,7 +133,9 @@ final class FastSender {
         pending.append(Pending(message: message, token: token.number, expires: expires))
         pendingBytes += bytes.count
         if message.fragmentCount > 1 { fragmentedCount += 1 }
-        while pending.count > Self.countLimit || pendingBytes > Self.byteLimit { drop(at: 0) }
+        while pending.count > Self.countLimit || pendingBytes > Self.byteLimit {
+            drop(at: pending[0].nextFragment > 0 ? 1 : 0)
+        }
     }
 
     /// Drops a message that has not left, and returns whether there was one.
@@ -164,6 +172,7 @@ final class FastSender {
         {
             hasLatest = hasLatest || pending[index].message.header.isLatest
             pending[index].nextFragment += 1
+            pending[index].expires = now + Self.fragmentWait
             guard pending[index].nextFragment == pending[index].message.fragmentCount else {
                 continue
             }
