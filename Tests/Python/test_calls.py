@@ -20,9 +20,9 @@ def test_a_call_follows_earlier_messages_and_gets_its_own_first_reply(mesh):
         with pytest.raises(huddle.HuddleError, match="nobody waits"):
             bobs.receive(60).reply("")
         late = bobs.receive(60)
-        assert late.is_call and pickle.loads(pickle.dumps(late)) == (b"one", ("ada", ada.fingerprint))
+        assert late.is_call and pickle.loads(pickle.dumps(late)) == (b"one", ("ada", ada.fingerprint), "c")
         cys.receive(60).reply("quick")
-        assert first.result(60) == (b"quick", ("cy", cy.fingerprint))
+        assert first.result(60) == (b"quick", ("cy", cy.fingerprint), "")
         second = pool.submit(ada.call, "c", "two", to="bob")
         message = bobs.receive(60)
         late.reply("late")

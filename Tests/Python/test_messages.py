@@ -10,6 +10,8 @@ from tempfile import TemporaryDirectory
 import pytest
 
 import huddle
+from huddle.core.exchange import Settings
+from huddle.core.model import Source
 from support import RawClient, resident_megabytes
 
 
@@ -84,7 +86,7 @@ def test_a_reader_that_finds_nothing_has_confirmed_all_before(timeout):
     with TemporaryDirectory() as folder, socket.socket(socket.AF_UNIX) as server, pool:
         server.bind(f"{folder}/s")
         server.listen()
-        opening = pool.submit(huddle.Subscription, f"{folder}/s", "c", None, "reliable", 60)
+        opening = pool.submit(huddle.Subscription, Settings(f"{folder}/s", 60), Source("c"))
         with server.accept()[0] as link, link.makefile("rb") as lines:
             link.settimeout(60)
             lines.readline()

@@ -74,7 +74,7 @@ def test_a_local_subscriber_is_one_more_recipient(mesh):
     with ada.subscribe("c", local=True) as own, ada.subscribe("c") as usual, bob.subscribe("c") as other:
         assert sorted(ada.publish("c", "mine").received) == ["ada", "bob"]
         assert ada.publish("c", "for bob", to="bob").received == ["bob"]
-        assert own.receive(60) == (b"mine", ("ada", ada.fingerprint))
+        assert own.receive(60) == (b"mine", ("ada", ada.fingerprint), "c")
         bob.publish("c", "theirs")
         assert [inbox.receive(60).text for inbox in (own, usual, other)] == ["theirs", "theirs", "mine"]
 

@@ -105,7 +105,8 @@ package final class NodeComponents {
         case .versionMismatch(let mismatch): log?.record(mismatch)
         case .inviteOpened(let request, _), .inviteRefused(let request, _), .joined(let request),
             .joinFailed(let request, _), .invitedBack(let request, _), .removed(let request, _),
-            .left(let request), .completed(let request, _), .readReady(let request, _):
+            .left(let request), .completed(let request, _), .readReady(let request, _),
+            .interestsSettled(let request, _):
             port.answer(request, with: event)
         }
     }

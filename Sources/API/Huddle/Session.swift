@@ -283,7 +283,7 @@ public final class Session: Identifiable, Sendable {
         on channel: String = "",
         mode: DeliveryMode = .reliable
     ) async -> MailboxSequence<Message> {
-        await handle.read { $0.inbox.queue(Channel(channel, lane: mode.lane)).subscribe() }
+        await handle.perform { await $0.inbox.subscribe(to: Channel(channel, lane: mode.lane)) }
     }
 
     /// The failures of sends that had already returned, because they were `.accepted`, posted or cancelled.

@@ -133,13 +133,8 @@ final class ControlConnection {
         case .reply(let tag, let message): write(encoder.reply(message, to: tag), isBulk: true)
         case .failure(let tag, let failure): write(LineEncoder.failure(failure, id: tag.id))
         case .event(let kind, let body): write(LineEncoder.event(kind, body))
-        case .messages(let messages, let subscription, let areAwaited):
-            let bytes: [UInt8] = encoder.events(
-                for: messages,
-                subscription: subscription,
-                areAwaited: areAwaited
-            )
-            write(OutputPiece(bytes), isBulk: true)
+        case .messages(let messages, let heading):
+            write(OutputPiece(encoder.events(for: messages, heading: heading)), isBulk: true)
         }
     }
 

@@ -84,15 +84,18 @@ struct LineEncoder {
     }
 
     /// Returns `message` events, each followed by its payload and a newline.
-    mutating func events(for messages: [Message], subscription: Int, areAwaited: Bool) -> [UInt8] {
+    mutating func events(for messages: [Message], heading: MessageHeading) -> [UInt8] {
         let head: String =
-            #"{"event":"message","subscription":\#(subscription),"#
-            + (areAwaited ? #""isAwaited":true,"# : "")
+            #"{"event":"message","subscription":\#(heading.subscription),"#
+            + (heading.isAwaited ? #""isAwaited":true,"# : "")
         var bytes: [UInt8] = []
-        var last: (sender: ParticipantID, prefix: [UInt8])?
+        var last: (sender: ParticipantID, channel: String?, prefix: [UInt8])?
         for message in messages {
-            if last?.sender != message.from {
-                last = (message.from, Array(head.utf8) + members(naming: message.sender))
+            let channel: String? = heading.namesChannel ? message.channel : nil
+            if last?.sender != message.from || last?.channel != channel {
+                let named: String =
+                    channel.map { head + #""channel":\#(JSON.string($0)),"# } ?? head
+                last = (message.from, channel, Array(named.utf8) + members(naming: message.sender))
             }
             bytes += last?.prefix ?? []
             bytes += String(message.payload.count).utf8

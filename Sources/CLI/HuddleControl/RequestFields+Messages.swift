@@ -12,7 +12,7 @@ extension RequestFields {
             field in
             levels.first { $0.key == field.text }?.value
         }
-        let mode: DeliveryMode = lane()
+        let mode: DeliveryMode = lane() ?? .reliable
         let key: UInt64 =
             value("key", "a whole number from 0 to 2^62 - 1") {
                 $0.whole.flatMap {
@@ -57,6 +57,19 @@ extension RequestFields {
         return request
     }
 
+    mutating func source() -> MessageRequest.Source {
+        let limit: Int = MessageRequest.Source.newestLimit
+        return MessageRequest.Source(
+            session: text("session") ?? "room",
+            selector: ChannelSelector(channel(), isPrefix: flag("prefix") == true, mode: lane()),
+            acknowledges: flag("acknowledge") == true,
+            isLocal: flag("local") == true,
+            newest: value("newest", "a whole number from 1 to \(limit)") {
+                $0.whole.flatMap { (1...Int64(limit)).contains($0) ? Int($0) : nil }
+            }
+        )
+    }
+
     private mutating func content(_ payloads: [[UInt8]]) -> [[UInt8]] {
         let text: String? = text("text")
         _ = any("length")
@@ -82,7 +95,7 @@ extension RequestFields {
     mutating func channel() -> String {
         let name: String = required("channel")
         let limit: Int = Publication.channelLimit
-        if name.utf8.count > limit || name.hasPrefix("huddle.") {
+        if name.utf8.count > limit || Publication.isInternal(name.utf8) {
             let message: String =
                 "a channel's name has at most \(limit) bytes, and does not begin with 'huddle.'"
             fail(ControlFailure("badChannel", message, exit: 2))
@@ -90,9 +103,9 @@ extension RequestFields {
         return name
     }
 
-    mutating func lane() -> DeliveryMode {
+    mutating func lane() -> DeliveryMode? {
         value("lane", "reliable or fast") {
             $0.text == "fast" ? .unreliable : $0.text == "reliable" ? .reliable : nil
-        } ?? .reliable
+        }
     }
 }

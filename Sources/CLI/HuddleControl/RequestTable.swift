@@ -60,21 +60,14 @@ package enum RequestTable {
         case "messages.publish": return .message(.publish(fields.publish(payloads)))
         case "messages.call": return .message(.publish(fields.call(payloads)))
         case "messages.reply": return .message(.publish(fields.reply(payloads)))
-        case "messages.subscribe":
-            let source: MessageRequest.Source = MessageRequest.Source(
-                session: fields.text("session") ?? "room",
-                channel: fields.channel(),
-                mode: fields.lane(),
-                acknowledges: fields.flag("acknowledge") == true,
-                isLocal: fields.flag("local") == true
-            )
-            return .message(.subscription(.open(source)))
+        case "messages.subscribe": return .message(.subscription(.open(fields.source())))
         case "messages.ack":
             return .message(
                 .subscription(
                     .acknowledge(fields.count("subscription"), count: fields.count("count"))
                 )
             )
+        case "messages.drain": return .message(.subscription(.drain(fields.count("subscription"))))
         case "messages.unsubscribe":
             return .message(.subscription(.close(fields.count("subscription"))))
         default:
@@ -249,6 +242,7 @@ package enum RequestTable {
         case .checkLock: .checkLock(lock: fields.count("lock"), confirm: fields.flag("confirm"))
         case .releaseLock: .releaseLock(lock: fields.count("lock"))
         case .listLocks: .listLocks
+        case .listChannels: .listChannels
         case .listConflicts:
             .listConflicts(
                 session: fields.text("session"),

@@ -13,6 +13,7 @@ struct Services: Sendable {
     let gaps: GapService
     let bus: LocalBus
     let calls: PendingCalls
+    let directory: ChannelDirectory
     let channels: SharedChannels
     let chat: ChatService
     let files: FileService
@@ -37,12 +38,14 @@ struct Services: Sendable {
         gaps = GapService(node: node)
         bus = LocalBus(on: node.loop)
         calls = PendingCalls(node: node)
+        directory = ChannelDirectory(node: node, names: names)
         channels = SharedChannels(
             node: node,
             tasks: tasks,
             handlers: [
                 RollCall.channel: { _ in },
                 GapService.channel: { [gaps] in await gaps.receive($0.payload) },
+                ChannelDirectory.channel: { [directory] in await directory.receive($0) },
                 MessageRequest.replyChannel: { [calls] in await calls.receive($0) },
             ]
         )

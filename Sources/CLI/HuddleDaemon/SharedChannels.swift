@@ -19,7 +19,7 @@ actor SharedChannels: LoopActor {
     func update() async {
         guard open.count < handlers.count, let shared = await node.room?.shared else { return }
         for (channel, handler) in handlers where open.insert(channel).inserted {
-            let feed: MessageFeed = await shared.feed(on: channel, mode: .reliable)
+            let feed: MessageFeed = await shared.feed(onInternal: channel)
             await tasks.run {
                 // Without the preference, each message would wake the task on another thread first.
                 await withTaskExecutorPreference(self.node.executor) {

@@ -75,6 +75,7 @@ package enum Command: Sendable {
     /// Wait until the local state is as fresh as `level` says. Answered by `readReady`.
     case read(RequestID, ReadLevel)
     indirect case lobby(LobbyCommand)
+    indirect case interest(InterestCommand)
     indirect case lease(LeaseCommand)
     case messaging(MessagingCommand)
     indirect case attachment(AttachmentCommand)

@@ -93,6 +93,10 @@ extension Engine {
     private mutating func viewChanged(now: Instant) {
         guard let runtime, let view, let summary = runtime.summary else { return }
         discovery.setView(view.epoch)
+        interests.didInstallView(
+            others: view.members.map(\.process).filter { $0 != process },
+            now: now
+        )
         messaging.isPrimary = view.primary
         messaging.awaitsPrimary = runtime.standing.awaitsPrimary
         events.append(.view(summary))

@@ -103,6 +103,11 @@ extension Engine {
         case .control(let machine, let bytes):
             receive(bytes, machine: machine, from: peer, now: now)
         case .received(let message) where message.channel == ConsensusLane.channel:
+            guard message.bytes.first ?? 0 < InterestMessage.firstType else {
+                guard links[peer] != nil else { return }
+                interests.receive(message.bytes, from: peer, endpoint: &endpoint, now: now)
+                return advanceInterests(now: now)
+            }
             guard message.bytes.first ?? 0 < RosterMessage.firstType else {
                 return receiveRoster(message.bytes, from: peer, now: now)
             }

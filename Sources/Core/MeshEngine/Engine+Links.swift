@@ -74,6 +74,7 @@ extension Engine {
             Link(process: peer, heard: now),
             at: position
         )
+        interests.didConnect(connection.peer, isResumed: connection.resumed)
         messaging.connected(peer, isResumed: connection.resumed, endpoint: &endpoint, now: now)
         // The other end may see a resumed connection as a mere change of keys, and not announce again.
         if !connection.resumed { attachments.reset(connection.peer, isConnected: true, now: now) }
@@ -101,6 +102,7 @@ extension Engine {
         guard let link = links[peer], link.process.incarnation == incarnation else { return }
         links.removeAll { $0.process == link.process }
         keeper?.didDisconnect(peer)
+        interests.didDisconnect(peer)
         runtime?.consensus.unreachable(link.process, now: now)
         messaging.disconnected(
             peer,

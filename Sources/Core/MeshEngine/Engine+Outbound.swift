@@ -85,6 +85,7 @@ extension Engine {
             }
             runtime.read(level, for: request, now: now)
         case .lobby(let command): perform(lobby: command, now: now)
+        case .interest(let command): perform(interest: command, now: now)
         case .lease(let command): perform(lease: command, now: now)
         case .messaging(let command): messaging.handle(command, endpoint: &endpoint, now: now)
         case .attachment(let command): attachments.handle(command, now: now)

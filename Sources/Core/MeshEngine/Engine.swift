@@ -56,6 +56,7 @@ package struct Engine: ~Copyable {
     var discovery: Discovery
     var lobbyHost: LobbyHost = LobbyHost()
     var lobbyGuest: LobbyGuest = LobbyGuest()
+    var interests: InterestRouter = InterestRouter()
     var contacts: Contacts = Contacts()
     var directory: Directory = Directory()
     var mismatches: VersionMismatches = VersionMismatches()
@@ -82,6 +83,8 @@ package struct Engine: ~Copyable {
     var needsMaintenance: Bool = true
     /// When the room's record is stored next.
     var recordDue: Instant?
+    /// What the last poll returned.
+    private(set) var lastDeadline: Instant?
     private var maintenanceDeadline: Instant?
     /// The arrival of the newest packet that was reported to consensus.
     private var newestReported: Instant = .distantPast
@@ -195,6 +198,7 @@ package struct Engine: ~Copyable {
 
     /// Runs the timers that are due, appends the datagrams to send, and returns the next deadline.
     package mutating func poll(now: Instant, into batch: inout DatagramBatch) -> Instant? {
+        if hasStalled(now: now) { interests.didStall() }
         endpoint.advance(to: now)
         if runtime?.consensus.isDue(at: now) == true {
             reportTraffic()
@@ -211,7 +215,8 @@ package struct Engine: ~Copyable {
             maintenanceDeadline = finishMaintenance(now: now, into: &batch)
         }
         deadline = earliest(deadline, earliest(maintenanceDeadline, messaging.deadline))
-        return earliest(deadline, earliest(attachments.deadline, deferred.deadline))
+        lastDeadline = earliest(deadline, earliest(attachments.deadline, deferred.deadline))
+        return lastDeadline
     }
 
     /// Tells consensus which peers were heard, because any authenticated packet is a heartbeat.
@@ -293,6 +298,7 @@ package struct Engine: ~Copyable {
             if runtime.isLeaseReviewDue(now: now) { reviewLeases(now: now) }
         }
         advancePlayback(to: now)
+        advanceInterests(now: now)
         maintainLinks(now: now)
     }
 
@@ -317,6 +323,7 @@ package struct Engine: ~Copyable {
         discovery.poll(now: now, announcing: announcement, into: &batch)
         mismatches.poll(now: now, into: &batch)
         var deadline: Instant? = discovery.deadline(announcing: announcement)
+        deadline = earliest(deadline, interests.deadline(now: now))
         deadline = earliest(deadline, pollLobbies(now: now, into: &batch))
         deadline = earliest(deadline, earliest(mismatches.deadline, directory.deadline))
         deadline = earliest(deadline, earliest(prober.deadline, playback.deadline))

@@ -55,6 +55,8 @@ package enum Event: Sendable {
     /// A lock was granted, renewed or lost.
     indirect case lock(RequestID, LockEvent)
 
+    /// An ``InterestCommand`` is done; `isComplete` unless a peer in reach has not answered in time.
+    case interestsSettled(RequestID, isComplete: Bool)
     indirect case lobby(LobbyEvent)
     case messaging(MessagingEvent)
     indirect case attachment(AttachmentEvent)

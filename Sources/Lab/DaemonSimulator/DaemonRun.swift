@@ -16,6 +16,8 @@ import MeshWire
 /// - Outcomes: each request gets one response. Each member that was present for a line or a file is
 ///   named once. A processed message has been read, a complete file has its bytes, and a publisher
 ///   learns of each message that a subscriber has missed.
+/// - Subscriptions: once `subscribe` has returned, no publisher takes that member for one without a
+///   subscriber.
 /// - Gaps: a subscriber that misses a message gets `gap`, and a watcher ends with its node's
 ///   values.
 /// - No shared fate: after the last fault, every member finds all others in the room's session

@@ -7,6 +7,7 @@ final class Ledger {
     enum Rule: String {
         case order = "requests take effect in their order"
         case outcomes = "each recipient gets one true outcome"
+        case subscriptions = "a subscriber gets every later publication"
         case gaps = "a subscriber hears of every gap"
         case noSharedFate = "an absent member halts nobody else"
         case locks = "a lock has one holder at a time, in order and with growing tokens"

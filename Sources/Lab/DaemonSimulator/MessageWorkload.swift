@@ -184,6 +184,13 @@ final class MessageWorkload: Workload {
                     miss
                 )
                 let outcome: String? = batch.outcomes[machine.key.fingerprint]
+                // A merge can replace a named session, whose subscribers then begin again.
+                ledger.require(
+                    outcome != "noSubscriber" || batch.topic.session != "room"
+                        || batch.outsiders.contains(machine.key),
+                    .subscriptions,
+                    "\(miss), which was not sent to it"
+                )
                 ledger.require(
                     !batch.program.isActive
                         || !batch.isAddressed && batch.outsiders.contains(machine.key)
@@ -201,9 +208,12 @@ final class MessageWorkload: Workload {
         guard let program = machine.connect("subscriber") else { return }
         let subscriber: Subscriber = Subscriber(program, topic)
         subscribers.append(subscriber)
+        // No two channels of a session begin alike.
+        let isPrefix: Bool = ledger.happens(0.3)
         let fields: KeyValuePairs<String, JSON?> = [
-            "session": .string(topic.session), "channel": .string(topic.channel),
-            "acknowledge": true,
+            "session": .string(topic.session),
+            "channel": .string(isPrefix ? String(topic.channel.prefix(2)) : topic.channel),
+            "prefix": .bool(isPrefix), "acknowledge": true,
         ]
         program.ask("messages.subscribe", fields) { [self] answer in
             if case .success = answer {

@@ -89,7 +89,7 @@ final class Program {
                 let json: JSON = JSON(encoding: body)
                 ledger.note("\(name) ← \(kind) \(json)")
                 onEvent(kind.rawValue, json)
-            case .messages(let messages, _, _): messages.forEach(onMessage)
+            case .messages(let messages, _): messages.forEach(onMessage)
             }
         }
         if !output.isEmpty { await client.didDrain() }

@@ -219,7 +219,8 @@ final class EngineScenario: ScenarioRun<EngineProcess> {
             discarded[life.node] += UInt64(lost.count)
             for write in lost { note(life.node, "gave up \(text(write.position))") }
             record(.discarded, on: life.node)
-        case .roomPhase, .view, .lobby, .inviteOpened, .inviteRefused, .invitesChanged, .inviteUsed,
+        case .roomPhase, .view, .lobby, .interestsSettled, .inviteOpened, .inviteRefused,
+            .invitesChanged, .inviteUsed,
             .inviteBurned,
             .messaging, .attachment, .peer, .lock,
             .clock, .versionMismatch, .store, .audit, .invitedBack:

@@ -28,13 +28,15 @@ struct PublicationTests {
             Task {
                 var random = SeededGenerator(seed: seed)
                 while true {
-                    let feed = await session.feed(on: "c", mode: .reliable)
+                    let feeds = await session.feeds(for: ChannelSelector("c", mode: .reliable))
+                        .feeds
+                    let feed = try #require(await feeds.feeds.first { @Sendable _ in true })
                     try await clock.sleep(for: .milliseconds(random.next() % 80))
                     let taken = feed.take(bytes: 1 << 20).messages
                     let count = Int(random.next() % UInt64(taken.count + 1))
                     feed.confirm(count)
                     ledger.read.withLock { $0 += taken.prefix(count).map(\.payload) }
-                    feed.close()
+                    feeds.close()
                     try await clock.sleep(for: .milliseconds(random.next() % 20))
                 }
             }

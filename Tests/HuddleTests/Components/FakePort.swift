@@ -161,6 +161,8 @@ final class FakePort: EnginePort, @unchecked Sendable {
     var reservedInvites: [OpenInvite] { [] }
     var lastingInvites: LastingInvites? { nil }
     var roundTrip: Duration { .zero }
+    var isInterestRefreshDue: Bool { false }
+    var knownInterests: [(node: NodeID, interests: [Interest])] { [] }
     var isFlushed: Bool { true }
     var knownContents: Set<ContentID> { [] }
 
@@ -171,6 +173,7 @@ final class FakePort: EnginePort, @unchecked Sendable {
     func verifiedProfile(of member: RoomMember) -> MemberProfile? { nil }
     func isConnected(to node: NodeID) -> Bool { true }
     func isInReach(_ node: NodeID) -> Bool { true }
+    func mayRead(_ channel: Interest, at process: ProcessID) -> Bool { true }
     func isNearby(_ node: NodeID) -> Bool { false }
     func mayBeWithMajority(_ node: NodeID) -> Bool { false }
     func report(of request: RequestID) -> SendReport? { nil }

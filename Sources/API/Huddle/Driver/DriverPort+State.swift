@@ -55,6 +55,13 @@ extension DriverPort: EngineState {
         driver.engine.messaging.isFlushed(through: driver.engine.messaging.serial, in: nil)
     }
 
+    var isInterestRefreshDue: Bool { driver.engine.isInterestRefreshDue(now: turnInstant) }
+    var knownInterests: [(node: NodeID, interests: [Interest])] { driver.engine.knownInterests }
+
+    func mayRead(_ channel: Interest, at process: ProcessID) -> Bool {
+        driver.engine.mayRead(channel, at: process, now: turnInstant)
+    }
+
     func report(of request: RequestID) -> SendReport? {
         driver.engine.messaging.report(of: request)
     }

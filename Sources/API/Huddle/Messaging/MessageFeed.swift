@@ -14,7 +14,7 @@ package final class MessageFeed: Suspending, @unchecked Sendable {
     private let cursor: Cursor
     private var (isFinished, isClosed): (Bool, Bool) = (false, false)
 
-    fileprivate init(_ queue: SharedReadQueue) {
+    init(_ queue: SharedReadQueue) {
         self.queue = queue
         cursor = queue.update { Cursor(reader: $0.subscribe()) }
     }
@@ -55,13 +55,19 @@ package final class MessageFeed: Suspending, @unchecked Sendable {
         queue.interrupt()
     }
 
+    /// The same, and later messages go to other readers or have none.
+    func seal() {
+        queue.update { if !isClosed { $0.seal(cursor.reader) } }
+        finish()
+    }
+
     /// Ends the reading; senders that wait for an unconfirmed message learn that it was not read.
     package func close() {
         queue.update { if !exchange(&isClosed, with: true) { $0.withdraw(cursor.reader) } }
     }
 
     func suspend(_ continuation: Wakeup) {
-        guard queue.update({ _ in !isFinished || cursor.reader.hasMessages }) else {
+        guard queue.update({ _ in !isClosed && (!isFinished || cursor.reader.hasMessages) }) else {
             return continuation.resume(returning: false)
         }
         queue.suspend(cursor.reader, continuation)
@@ -71,8 +77,9 @@ package final class MessageFeed: Suspending, @unchecked Sendable {
 }
 
 extension Session {
-    /// Returns a new reader of a channel, as ``messages(on:mode:)`` does.
-    package func feed(on channel: String, mode: DeliveryMode) async -> MessageFeed {
-        await handle.read { MessageFeed($0.inbox.queue(Channel(channel, lane: mode.lane))) }
+    /// Returns a new reader of a channel on which the daemons talk, and whose messages are never filtered.
+    package func feed(onInternal channel: String) async -> MessageFeed {
+        assert(Publication.isInternal(channel.utf8))
+        return await handle.read { MessageFeed($0.inbox.queue(Channel(channel))) }
     }
 }

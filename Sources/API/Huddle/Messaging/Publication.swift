@@ -3,13 +3,15 @@ import MeshSession
 import MeshTransport
 package import MeshWire
 
-/// Messages for those participants that read their channel; the others drop them and say so.
+/// Messages for those participants that read their channel.
+///
+/// One whose readers are not known for certain gets them too, and says so if it drops them.
 package struct Publication: Sendable {
     /// How far a publication has come.
     package enum Event: Sendable {
         /// It is in the send buffer of every recipient that responds.
         case accepted
-        /// At least one recipient has answered, and only silent ones have not.
+        /// Only silent recipients have not answered.
         case answered([Receipt])
         case finished([Receipt])
         case refused(MessengerError)
@@ -56,6 +58,11 @@ package struct Publication: Sendable {
     package var call: UInt64 = 0
     /// As in ``Session/sendFast(_:on:key:latest:to:)``.
     package var (key, isLatest): (UInt64, Bool) = (0, false)
+
+    /// Returns whether a channel is one on which the daemons talk to each other.
+    package static func isInternal(_ channel: some Sequence<UInt8>) -> Bool {
+        channel.starts(with: "huddle.".utf8)
+    }
 
     package init(_ payloads: [[UInt8]], on channel: String) {
         (self.payloads, self.channel) = (payloads, channel)

@@ -2,14 +2,15 @@ import MeshEngine
 import MeshMessaging
 import MeshSession
 import MeshTransport
-import MeshWire
+package import MeshWire
 
 /// Sends publications, and reports what each member of the room made of them.
 package final class PublicationService {
     /// The recipients of a publication at the time when it was sent.
     private struct Audience {
         let participants: [Participant]
-        /// The outcomes for the nodes outside the session that were chosen, or that may be in it while out of reach.
+        /// The outcomes for those that get nothing: the participants without a reader, and the nodes outside the
+        /// session that were chosen, or that may be in it while out of reach.
         let outsiders: [Publication.Receipt]
         let messageCount: Int
     }
@@ -38,6 +39,15 @@ package final class PublicationService {
             port.callback(handler)(.refused(.sessionInvalidated))
             return request
         }
+        // The transport checks this too, but only if there is a recipient.
+        if publication.mode == .unreliable,
+            let large = publication.payloads.first(where: { $0.count > SendOptions.fastLimit })
+        {
+            port.callback(handler)(
+                .refused(.tooLarge(size: large.count, limit: SendOptions.fastLimit))
+            )
+            return request
+        }
         let audience: Audience = audience(of: publication, in: context)
         let message: OutboundMessage = publication.message(
             in: session,
@@ -59,9 +69,28 @@ package final class PublicationService {
     /// Gives up a publication for the recipients that have not answered.
     package func withdraw(_ number: UInt64) { port.handle(.messaging(.cancel(number))) }
 
+    /// Whether ``learnReaders()`` would spare a member a publication that it does not read.
+    package var hasUnknownReaders: Bool { port.isInterestRefreshDue }
+
+    /// Asks the members in the view what they read, and waits a moment for those that have not said so.
+    package func learnReaders() async { _ = await port.perform { .interest(.refresh($0)) } }
+
+    /// The channels that this node and the members in its view read, as far as they have said so.
+    package var readers: [(node: NodeID, session: SessionID, channel: ChannelSelector)] {
+        port.knownInterests.flatMap { node, interests in
+            interests.map {
+                (
+                    node, $0.session,
+                    ChannelSelector(String(decoding: $0.name, as: UTF8.self), isPrefix: $0.isPrefix)
+                )
+            }
+        }
+    }
+
     private func audience(of publication: Publication, in session: SessionContext) -> Audience {
         let chosen: [NodeID]? = publication.recipients
         let all: [Participant] = session.participants
+        let uninterested: [ParticipantID] = uninterested(in: publication, session)
         // A node that has restarted may still be listed with its former process.
         let others: [Participant] = all.filter { participant in
             participant.node != port.process.nodeID && chosen?.contains(participant.node) != false
@@ -82,11 +111,29 @@ package final class PublicationService {
                     count: 0
                 )
             }
+        let skipped: [Publication.Receipt] = others.filter {
+            uninterested.contains($0.participantID)
+        }
+        .map { Publication.Receipt(node: $0.node, name: $0.name, outcome: .noSubscriber, count: 0) }
         return Audience(
-            participants: others,
-            outsiders: outsiders,
+            participants: others.filter { !uninterested.contains($0.participantID) },
+            outsiders: skipped + outsiders,
             messageCount: publication.payloads.count
         )
+    }
+
+    /// Returns the participants in the view that are known not to read the channel.
+    private func uninterested(
+        in publication: Publication,
+        _ session: SessionContext
+    ) -> [ParticipantID] {
+        guard publication.needsReader,
+            !Publication.isInternal(publication.channel.utf8)
+        else { return [] }
+        if port.isInterestRefreshDue { port.handle(.interest(.refresh(port.takeRequest()))) }
+        let channel: Interest = Interest(session: session.id, name: publication.channel.utf8)
+        return (session.state?.participants ?? [])
+            .filter { $0.isPresent && !port.mayRead(channel, at: $0.process) }.map(\.id)
     }
 
     /// Returns the members that a broadcast must name although they may not be participants.

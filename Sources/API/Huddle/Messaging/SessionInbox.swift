@@ -6,6 +6,10 @@ import MeshWire
 
 /// Queues one session's incoming messages by channel, and reports on its outgoing ones.
 final class SessionInbox {
+    private struct WeakFeedSet {
+        weak var value: FeedSet?
+    }
+
     private let session: SessionContext
     /// Whether a reliable channel counts as read from its first message on, as in a daemon.
     private let opensChannels: Bool
@@ -19,6 +23,8 @@ final class SessionInbox {
     private var queueIndices: [Channel: Int] = [:]
     /// The number of queues at which the unused ones are removed next.
     private var queueLimit: Int = 1024
+    /// Weak, because a client's request can fail after it has opened one.
+    private var feedSets: [WeakFeedSet] = []
     /// Where each stream's messages go; emptied when a queue is replaced or a participant changes.
     private var routes: [UInt64: (queue: SharedReadQueue, sender: Sender)] = [:] {
         didSet { lastRoute = nil }
@@ -57,6 +63,46 @@ final class SessionInbox {
         return queue
     }
 
+    /// Returns a new reader of a channel, once the members that publish know of it.
+    func subscribe(to channel: Channel) async -> MailboxSequence<Message> {
+        let interest: DeclaredInterest = DeclaredInterest(session.port)
+        let reader: MailboxSequence<Message> = queue(channel).subscribe(interest: interest)
+        await announce(interest, ChannelSelector(channel.name))
+        return reader
+    }
+
+    /// The same for a client's subscription; also returns whether all publishers in reach have confirmed it.
+    func open(_ selector: ChannelSelector) async -> (feeds: FeedSet, isAnnounced: Bool) {
+        let set: FeedSet = FeedSet(selector, interest: DeclaredInterest(session.port))
+        if selector.isPrefix {
+            feedSets.removeAll { $0.value?.isOpen != true }
+            feedSets.append(WeakFeedSet(value: set))
+            for (channel, queue) in queues where !queue.update(\.isEmpty) {
+                set.attach(queue, of: channel)
+            }
+            // The next batch of each stream then finds the new reader.
+            routes = [:]
+        } else {
+            for channel in [Channel(selector.name), Channel(selector.name, lane: .fast)]
+            where selector.matches(channel) { set.attach(queue(channel), of: channel) }
+        }
+        return (set, await announce(set.interest, selector))
+    }
+
+    @discardableResult
+    private func announce(_ interest: DeclaredInterest, _ selector: ChannelSelector) async -> Bool {
+        // Nothing is published on a name that is too long, and the daemons' own channels are never filtered.
+        guard !session.isOver, selector.name.utf8.count <= Channel.nameLimit,
+            !Publication.isInternal(selector.name.utf8)
+        else { return true }
+        let wanted: Interest = Interest(
+            session: session.id,
+            name: selector.name.utf8,
+            isPrefix: selector.isPrefix
+        )
+        return await interest.announce(wanted, on: session.port)
+    }
+
     func subscribeToFailures() -> MailboxSequence<MessengerError> { failures.broadcast.subscribe() }
     func subscribeToBackPressure() -> MailboxSequence<BackPressure> { backPressure.subscribe() }
     func subscribeToNotices() -> MailboxSequence<Notice> { notices.subscribe() }
@@ -72,6 +118,10 @@ final class SessionInbox {
             return queue.update { $0.append(batch, annotation: sender) }
         }
         let channel: Channel = batch.header.flow.channel
+        let prefixReaders: [FeedSet] = feedSets.compactMap(\.value).filter {
+            $0.isOpen && $0.selector.matches(channel)
+        }
+        for set in prefixReaders { set.attach(queue(channel), of: channel) }
         // Fast messages hold no credit, so the number of unread fast channels needs its own limit.
         if channel.lane == .fast, queues.count >= ReadQueue.unclaimedTopics,
             queueIndices[channel] == nil
@@ -131,6 +181,9 @@ final class SessionInbox {
 
     /// Forgets the channels that have neither a reader nor a message.
     private func removeUnusedQueues() {
+        for set in feedSets.compactMap(\.value) {
+            set.detach { queueIndices[$0].map { queues[$0].queue.update(\.isEmpty) } != false }
+        }
         queues.removeAll { $0.channel.kind == .application && $0.queue.update(\.isUnused) }
         queueIndices = Dictionary(uniqueKeysWithValues: zip(queues.map(\.channel), queues.indices))
         routes = [:]

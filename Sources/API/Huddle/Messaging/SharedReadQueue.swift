@@ -91,8 +91,10 @@ final class SharedReadQueue: @unchecked Sendable {
         for continuation in woken { continuation.resume(returning: true) }
     }
 
-    func subscribe(topic: UInt64 = 0) -> MailboxSequence<Message> {
-        MailboxSequence(source: update { Subscription(self, $0.subscribe(topic: topic)) })
+    /// The reader keeps `interest` for as long as it lives.
+    func subscribe(topic: UInt64 = 0, interest: DeclaredInterest? = nil) -> MailboxSequence<Message>
+    {
+        MailboxSequence(source: update { Subscription(self, $0.subscribe(topic: topic), interest) })
     }
 
     private struct Row {
@@ -113,10 +115,12 @@ final class SharedReadQueue: @unchecked Sendable {
     private final class Subscription: ElementSource, @unchecked Sendable {
         private let shared: SharedReadQueue
         private let reader: ReadQueue.Reader
+        private let interest: DeclaredInterest?
         /// The batch that the reader took from last, if it has more messages.
         private var row: Row?
 
-        init(_ shared: SharedReadQueue, _ reader: ReadQueue.Reader) {
+        init(_ shared: SharedReadQueue, _ reader: ReadQueue.Reader, _ interest: DeclaredInterest?) {
+            self.interest = interest
             self.shared = shared
             self.reader = reader
         }

@@ -63,7 +63,12 @@ protocol EngineState: AnyObject {
     var roundTrip: Duration { get }
     /// Whether every accepted message has been delivered.
     var isFlushed: Bool { get }
+    /// Whether some peer in the view has not been asked what it reads.
+    var isInterestRefreshDue: Bool { get }
+    var knownInterests: [(node: NodeID, interests: [Interest])] { get }
 
+    /// Returns `false` only if a process is known not to read a channel.
+    func mayRead(_ channel: Interest, at process: ProcessID) -> Bool
     func report(of request: RequestID) -> SendReport?
     func latest(_ name: String, of participant: ParticipantID, in session: SessionID) -> [UInt8]?
     func pendingMove(in session: SessionID, preferringLocal: Bool) -> Proposal?

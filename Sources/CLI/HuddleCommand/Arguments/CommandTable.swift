@@ -346,7 +346,7 @@ let commandTable: [CommandSpecification] = [
         discussion: [
             "Sends TEXT, or else each line of standard input, waits until the subscribers on other "
                 + "members have read it, and reports who did. A slow subscriber slows the command down. "
-                + "A member without one drops the messages. A message holds 16 MiB less 17 bytes.",
+                + "A member without one gets nothing. A message holds 16 MiB less 17 bytes.",
             "Exits with status 4 if a member could not be reached, or if one that --to names did not "
                 + "read every message. The fast lane takes messages of about 18 kB, may lose them, and confirms none.",
         ],
@@ -371,21 +371,46 @@ let commandTable: [CommandSpecification] = [
                 + "'subscribed' on standard error. On a terminal, control characters are escaped.",
             "With --json, each line has 'from', 'fingerprint' and 'payload'. A payload that is not "
                 + "UTF-8 is in Base64, and 'encoding' says so.",
+            "With --prefix, it gets every channel whose name begins with CHANNEL. Each line then begins with the channel "
+                + "and a tab, or has 'channel' with --json.",
+            "A slow subscriber makes publishers wait. With --newest, it skips messages instead, and reports how many.",
             "After --timeout, it exits with 4 if it has had no message, or fewer than --count. It also ends when its "
                 + "output is closed.",
         ],
         examples: [
             "huddle subscribe scores --json", "huddle subscribe photos --raw --count 1 > cat.jpg",
+            "huddle subscribe robot/ --prefix --newest 10",
         ],
         operandCount: 1...1,
         options: [
             .value("--count", "N", "exit after N messages"),
             .value("--timeout", "TIME", "exit after this time"),
             .flag("--local", "also receive what is published on this node"),
+            .value("--newest", "N", "keep only the newest N unread messages"),
+            .flag("--prefix", "receive all channels that begin with CHANNEL"),
             .flag("--raw", "do not add a newline after each message"),
-            channelSessionOption, channelLaneOption, jsonOption,
+            channelSessionOption,
+            .value(
+                "--lane",
+                "LANE",
+                "only reliable or only fast (default: both)",
+                choices: ["reliable", "fast"]
+            ),
+            jsonOption,
         ],
         body: SubscribeCommand.run
+    ),
+    CommandSpecification(
+        name: "channels",
+        group: .sharing,
+        summary: "list the channels, with their subscribers and rates",
+        discussion: [
+            "Lists each channel that a member in reach subscribes to, or has published on in the last ten seconds. "
+                + "A name that ends in '...' is a prefix. Rates count what is published through nodes, and not what Swift programs send."
+        ],
+        examples: ["huddle channels"],
+        options: [jsonOption],
+        body: ChannelsCommand.run
     ),
     CommandSpecification(
         name: "send",

@@ -170,8 +170,7 @@ extension Invocation {
         return [
             JSON.Member("channel", .string(operands[0])),
             JSON.Member("session", .string(value("--session") ?? "room")),
-            JSON.Member("lane", .string(lane ?? "reliable")),
-        ]
+        ] + (lane.map { [JSON.Member("lane", .string($0))] } ?? [])
     }
 
     /// An operand as it was given, even if it is not UTF-8.

@@ -10,11 +10,17 @@ import Synchronization
 
 /// `huddle subscribe`: prints the messages of a channel, and confirms each once it is written.
 enum SubscribeCommand {
-    private struct Opened: Decodable { let subscription: Int }
+    private struct Opened: Decodable {
+        let subscription: Int
+        let warning: String?
+    }
+
+    private struct Skipped: Decodable { let count: Int }
 
     private struct Origin: Decodable {
         let from: String
         let fingerprint: String
+        let channel: String?
     }
 
     @MainActor
@@ -24,9 +30,15 @@ enum SubscribeCommand {
         }
         let wanted: Int? = try invocation.number("--count", in: 1...Int.max)
         let timeout: Duration? = try invocation.duration("--timeout")
+        let newest: Int? = try invocation.number(
+            "--newest",
+            in: 1...MessageRequest.Source.newestLimit
+        )
         let fields: [JSON.Member] =
             try invocation.channelFields() + [JSON.Member("acknowledge", true)]
             + (invocation.has("--local") ? [JSON.Member("local", true)] : [])
+            + (invocation.has("--prefix") ? [JSON.Member("prefix", true)] : [])
+            + (newest.map { [JSON.Member("newest", .count($0))] } ?? [])
         let client: ControlClient = try invocation.connect()
         // A write to a full pipe would not notice a held signal.
         Signals.release()
@@ -34,6 +46,9 @@ enum SubscribeCommand {
             to: client.send("messages.subscribe", fields),
             within: .seconds(30)
         ).decode()
+        if let warning = opened.warning {
+            Terminal.log("huddle: warning: \(warning) with --prefix")
+        }
         Terminal.log("subscribed to '\(invocation.operands[0].printable)'")
         let deadline: Instant = timeout.map { SystemClock.now() + $0 } ?? .distantFuture
         var (output, count, total): ([UInt8], Int, Int) = ([], 0, 0)
@@ -49,6 +64,11 @@ enum SubscribeCommand {
             if event.header.event == EventKind.message.rawValue {
                 output += try format(event, invocation)
                 (count, total) = (count + 1, total + 1)
+            } else if event.header.event == EventKind.skipped.rawValue {
+                let skipped: Skipped = try event.decode()
+                Terminal.log(
+                    "huddle: skipped \(skipped.count) \(skipped.count == 1 ? "message" : "messages")"
+                )
             } else if event.header.event == EventKind.gap.rawValue {
                 Terminal.log(
                     "huddle: warning: a publisher or this node was out of reach, and messages may be missing"
@@ -97,11 +117,17 @@ enum SubscribeCommand {
                 Terminal.isScreen
                 ? Array(String(decoding: message.payload, as: UTF8.self).printableLines.utf8)
                 : message.payload
-            return invocation.has("--raw") ? payload : payload + [UInt8(ascii: "\n")]
+            guard !invocation.has("--raw") else { return payload }
+            guard invocation.has("--prefix") else { return payload + [UInt8(ascii: "\n")] }
+            let origin: Origin = try message.decode()
+            return Array("\((origin.channel ?? "").printable)\t".utf8) + payload + [
+                UInt8(ascii: "\n")
+            ]
         }
         let origin: Origin = try message.decode()
         let text: String? = String(validating: message.payload, as: UTF8.self)
         let line: JSON = .record([
+            "channel": origin.channel.map(JSON.string),
             "from": .string(origin.from),
             "fingerprint": .string(origin.fingerprint),
             "payload": .string(text ?? Data(message.payload).base64EncodedString()),

@@ -10,8 +10,16 @@ package enum ClientOutput: Sendable {
     case reply(RequestTag, Message)
     case failure(RequestTag, ControlFailure)
     case event(EventKind, Body)
-    /// Sent only while the link ``ClientLink/isDrained``; a sender waits for the acknowledgment of awaited ones.
-    case messages([Message], subscription: Int, areAwaited: Bool)
+    /// Sent only while the link ``ClientLink/isDrained``.
+    case messages([Message], MessageHeading)
+}
+
+/// What the events of some messages have in common.
+package struct MessageHeading: Sendable {
+    package let subscription: Int
+    /// Whether somebody waits for their acknowledgment.
+    package let isAwaited: Bool
+    package let namesChannel: Bool
 }
 
 /// The way from a daemon to one client: a socket, or a simulated program.

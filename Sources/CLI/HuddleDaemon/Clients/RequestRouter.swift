@@ -255,6 +255,7 @@ actor RequestRouter: LoopActor {
         case .checkLock(let number, let confirm):
             return try await leases.check(number, confirming: confirm == true)
         case .releaseLock(let number): try await leases.release(number)
+        case .listChannels: return try await services.directory.list()
         case .listLocks: return try await LockList(of: node, names: services.names)
         case .listConflicts(let session, let local, let after, let limit):
             return try await services.conflicts.list(session, local, after: after, limit: limit)

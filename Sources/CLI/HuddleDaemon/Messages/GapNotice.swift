@@ -1,3 +1,4 @@
+import Huddle
 import MeshWire
 
 /// Says that a member has missed messages.
@@ -21,8 +22,12 @@ struct GapNotice: Equatable, Sendable {
     var time: Instant?
 
     /// Whether a subscription that began at `start` has missed something.
-    func concerns(_ other: Topic, since start: Instant) -> Bool {
-        (topic == .all || topic == other) && time.map { $0 > start + Self.startup } != false
+    func concerns(_ selector: ChannelSelector, in session: SessionID, since start: Instant) -> Bool
+    {
+        let isSelected: Bool =
+            topic.bytes.starts(with: session.bytes)
+            && selector.matches(topic.bytes.dropFirst(SessionID.byteCount), mode: .reliable)
+        return (topic == .all || isSelected) && time.map { $0 > start + Self.startup } != false
     }
 
     /// Clocks differ between nodes, so the time travels as an age in milliseconds; zero stands for none.

@@ -4,24 +4,25 @@ import MeshWire
 
 /// Passes what clients publish to the other clients of this node that have asked for it.
 actor LocalBus: LoopActor {
-    /// A channel of a session.
-    struct Topic: Hashable, Sendable {
+    private struct Reader {
         let session: SessionID
-        let channel: [UInt8]
-        let mode: DeliveryMode
-
-        init(_ session: Session, _ channel: String, _ mode: DeliveryMode) {
-            (self.session, self.channel, self.mode) = (session.id, Array(channel.utf8), mode)
-        }
+        let selector: ChannelSelector
+        let client: Client
+        let inbox: LocalInbox
     }
 
     nonisolated let loop: EventLoop
-    private var readers: [(topic: Topic, client: Client, inbox: LocalInbox)] = []
+    private var readers: [Reader] = []
 
     init(on loop: EventLoop) { self.loop = loop }
 
-    func add(_ inbox: LocalInbox, of client: Client, for topic: Topic) {
-        readers.append((topic, client, inbox))
+    func add(
+        _ inbox: LocalInbox,
+        of client: Client,
+        for selector: ChannelSelector,
+        in session: SessionID
+    ) {
+        readers.append(Reader(session: session, selector: selector, client: client, inbox: inbox))
     }
 
     func remove(_ inbox: LocalInbox) { readers.removeAll { $0.inbox === inbox } }
@@ -33,7 +34,9 @@ actor LocalBus: LoopActor {
         from client: Client
     ) -> [LocalInbox] {
         guard !readers.isEmpty, publication.recipients == nil else { return [] }
-        let topic: Topic = Topic(session, publication.channel, publication.mode)
-        return readers.filter { $0.topic == topic && $0.client !== client }.map(\.inbox)
+        return readers.filter {
+            $0.client !== client && $0.session == session.id
+                && $0.selector.matches(publication.channel.utf8, mode: publication.mode)
+        }.map(\.inbox)
     }
 }

@@ -35,6 +35,9 @@ actor LocalInbox: LoopActor {
 
     init(on loop: EventLoop) { self.loop = loop }
 
+    /// Whether the reader has taken everything.
+    var isEmpty: Bool { blocked.isEmpty && queued.isEmpty }
+
     /// Has an element whenever ``take()`` may have something new, and ends with the inbox.
     nonisolated func changes() -> MailboxSequence<Void> { arrivals.subscribe(startingWith: [()]) }
 
@@ -78,6 +81,9 @@ actor LocalInbox: LoopActor {
         }
         arrivals.send(())
     }
+
+    /// Gives ``changes()`` an element.
+    func wake() { arrivals.send(()) }
 
     /// Gives up what the reader has not confirmed.
     func close() {

@@ -20,29 +20,36 @@ package enum MessageRequest: Sendable {
     }
 
     package struct Source: Sendable {
-        let (session, channel): (String, String)
-        let mode: DeliveryMode
+        package static let newestLimit: Int = 65_536
+
+        let session: String
+        let selector: ChannelSelector
         /// Whether the client confirms its messages, rather than the socket by taking them.
         let acknowledges: Bool
         /// Whether it also gets what other clients of this node publish.
         let isLocal: Bool
+        /// The most messages that wait for the client; `nil` makes the senders wait instead.
+        let newest: Int?
 
         package init(
             session: String,
-            channel: String,
-            mode: DeliveryMode,
+            selector: ChannelSelector,
             acknowledges: Bool,
-            isLocal: Bool
+            isLocal: Bool,
+            newest: Int?
         ) {
+            self.session = session
+            self.selector = selector
+            self.acknowledges = acknowledges && (selector.mode != .unreliable || newest != nil)
             self.isLocal = isLocal
-            (self.session, self.channel, self.mode) = (session, channel, mode)
-            self.acknowledges = acknowledges && mode == .reliable
+            self.newest = newest
         }
     }
 
     package enum Subscription: Sendable {
         case open(Source)
         case acknowledge(Int, count: Int)
+        case drain(Int)
         case close(Int)
     }
 

@@ -55,6 +55,7 @@ actor Publisher: LoopActor {
 
     /// The most that may wait for acceptance before the client is held back.
     private static let waitingLimit: Int = 1 << 20
+    private static let floodLimit: Int = 16 << 10
 
     nonisolated let loop: EventLoop
     private let client: Client
@@ -64,6 +65,7 @@ actor Publisher: LoopActor {
     private let gaps: GapService
     private let bus: LocalBus
     private let calls: PendingCalls
+    private let directory: ChannelDirectory
     private var entries: [Int: Entry] = [:]
     private var lastNumber: Int = 0
     /// The sessions that this client has named.
@@ -86,6 +88,7 @@ actor Publisher: LoopActor {
         gaps = services.gaps
         bus = services.bus
         calls = services.calls
+        directory = services.directory
     }
 
     func publish(_ request: MessageRequest.Publish, tag: RequestTag) {
@@ -108,6 +111,7 @@ actor Publisher: LoopActor {
         if keys == [node.id], request.publication.channel == MessageRequest.replyChannel {
             replyLocally(request.publication, number: lastNumber)
         } else if keys?.count == request.to?.count, let session = known[request.session],
+            !shouldLearnReaders(before: request.publication),
             sessions.leases.assumeIsolated({ $0.retain(session) })
         {
             send(request.publication, number: lastNumber, in: session, to: keys)
@@ -118,6 +122,12 @@ actor Publisher: LoopActor {
             }
         }
         updatePause()
+    }
+
+    /// Whether to wait a round trip, rather than send much to members that may not read it.
+    private func shouldLearnReaders(before publication: Publication) -> Bool {
+        publication.payloads.reduce(0) { $0 + $1.count } > Self.floodLimit
+            && node.assumeIsolated { $0.read(\.stay.publisher.hasUnknownReaders) }
     }
 
     /// Withdraws what still waits for acceptance, so that clients that have gone hold no memory.
@@ -143,7 +153,7 @@ actor Publisher: LoopActor {
         }
     }
 
-    /// Sends a request whose session must be joined first, or whose recipients are given by name.
+    /// Sends a request whose session must be joined first, or whose recipients must be looked up.
     private func resolveAndSend(
         _ request: MessageRequest.Publish,
         number: Int,
@@ -162,6 +172,9 @@ actor Publisher: LoopActor {
                 }
             }
             let session: Session = try await sessions.acquire(request.session) { _ in }.session
+            if shouldLearnReaders(before: request.publication) {
+                await node.perform { await $0.stay.publisher.learnReaders() }
+            }
             known = known.filter(\.value.isJoined)
             known[request.session] = session
             let listed: [NodeID] = await node.read(\.stay.members.all).map(\.node)
@@ -180,6 +193,7 @@ actor Publisher: LoopActor {
         if keys == nil, given.mode == .reliable {
             gaps.assumeIsolated { $0.noteBroadcast(in: session, on: given.channel) }
         }
+        directory.assumeIsolated { $0.count(given, in: session.id) }
         let local: LocalDelivery? = deliverLocally(publication, number: number, in: session)
         let sent: UInt64 = node.assumeIsolated { [publication] node in
             publication.send(in: session, on: node) { event in
@@ -248,6 +262,8 @@ actor Publisher: LoopActor {
     private func maySkipSilentMembers(_ receipts: [Publication.Receipt], of entry: Entry) -> Bool {
         guard !entry.isAddressed else { return false }
         guard !receipts.contains(where: { $0.outcome == .received }) else { return true }
+        // Without any answer, this node may be the one that is cut off.
+        guard receipts.contains(where: { $0.outcome == .noSubscriber }) else { return false }
         let members: [NodeID: Bool] = readers.channel == entry.channel ? readers.members : [:]
         return !receipts.contains {
             $0.outcome == .pending && members[$0.node] ?? !entry.request.wantsReceipts

@@ -11,23 +11,27 @@ actor SubscriptionTable: LoopActor {
         let number: Int
         let request: MessageRequest.Source
         let start: Instant
-        var feed: MessageFeed
+        let output: SubscriptionOutput
+        var feeds: FeedSet
         var task: Task<Void, Never>?
         var publishers: KnownPublishers = KnownPublishers()
-        /// Whether no message has followed its last `gap`.
-        var isInGap: Bool = false
-        var unacknowledged: UnconfirmedMessages = UnconfirmedMessages()
         /// What other clients of this node publish, if the client has asked for that.
-        var inbox: LocalInbox?
+        var local: (inbox: LocalInbox, task: Task<Void, Never>)?
+        /// Whether it takes no more messages, and ends after its backlog.
+        var isDraining: Bool = false
 
-        init(number: Int, request: MessageRequest.Source, feed: MessageFeed, start: Instant) {
-            (self.number, self.request, self.feed, self.start) = (number, request, feed, start)
+        init(number: Int, request: MessageRequest.Source, feeds: FeedSet, client: Client) {
+            self.number = number
+            self.request = request
+            self.feeds = feeds
+            start = client.loop.now
+            output = SubscriptionOutput(number: number, request: request, client: client)
         }
     }
 
+    private typealias Use = SessionService.Use<(feeds: FeedSet, isAnnounced: Bool)>
+
     private static let limit: Int = 64
-    /// About so many bytes are written at a time.
-    private static let chunkBytes: Int = 128 << 10
     private static let retryInterval: Duration = .milliseconds(250)
 
     nonisolated let loop: EventLoop
@@ -59,12 +63,14 @@ actor SubscriptionTable: LoopActor {
             client.runInOrder { await self.open(source, tag: tag) }
         case .acknowledge(let number, let count):
             guard (1..<lastNumber + 1).contains(number) else { return refuse(number, tag: tag) }
-            if let entry = entries[number], entry.request.acknowledges,
-                !entry.unacknowledged.confirm(count)
-            {
+            if entries[number]?.output.assumeIsolated({ $0.acknowledge(count) }) == false {
                 let message: String = "'count' exceeds the messages that have not been acknowledged"
                 return link.send(.failure(tag, .request(message)))
             }
+            if case .some = tag.id { link.send(.response(tag, nil)) }
+        case .drain(let number):
+            guard let entry = entries[number] else { return refuse(number, tag: tag) }
+            drain(entry)
             if case .some = tag.id { link.send(.response(tag, nil)) }
         case .close(let number):
             guard remove(number) else { return refuse(number, tag: tag) }
@@ -74,19 +80,28 @@ actor SubscriptionTable: LoopActor {
 
     func close() {
         isClosed = true
-        for number in entries.keys { remove(number) }
+        for number in entries.keys.sorted() { remove(number) }
     }
 
     @discardableResult
     private func remove(_ number: Int) -> Bool {
         guard let entry = entries.removeValue(forKey: number) else { return false }
         entry.task?.cancel()
-        entry.feed.close()
-        if let inbox = entry.inbox {
+        entry.output.assumeIsolated { $0.close() }
+        entry.feeds.close()
+        if let inbox = entry.local?.inbox {
             bus.assumeIsolated { $0.remove(inbox) }
             inbox.assumeIsolated { $0.close() }
         }
         return true
+    }
+
+    private func drain(_ entry: Entry) {
+        entry.isDraining = true
+        entry.feeds.seal()
+        guard let inbox = entry.local?.inbox else { return }
+        bus.assumeIsolated { $0.remove(inbox) }
+        inbox.assumeIsolated { $0.wake() }
     }
 
     private func refuse(_ number: Int, tag: RequestTag) {
@@ -95,18 +110,18 @@ actor SubscriptionTable: LoopActor {
 
     private func open(_ source: MessageRequest.Source, tag: RequestTag) async {
         do {
-            let use: SessionService.Use<MessageFeed> = try await attach(to: source)
-            let (session, feed): (Session, MessageFeed) = (use.session, use.reader)
+            let use: Use = try await attach(to: source)
+            let session: Session = use.session
             guard !isClosed else {
-                feed.close()
+                use.reader.feeds.close()
                 return await sessions.leases.release(session)
             }
             lastNumber += 1
             let entry: Entry = Entry(
                 number: lastNumber,
                 request: source,
-                feed: feed,
-                start: loop.now
+                feeds: use.reader.feeds,
+                client: client
             )
             entries[entry.number] = entry
             // Without the preference, each message would wake the task on another thread first.
@@ -114,25 +129,19 @@ actor SubscriptionTable: LoopActor {
                 await self.serve(lastNumber, in: session)
             }
             if source.isLocal { openInbox(for: entry, in: session) }
-            link.send(.response(tag, ["subscription": entry.number]))
-            if !use.isAnnounced { announceLoss(in: entry.number) }
+            link.send(.response(tag, OpenedSubscription(entry.number, to: source.selector)))
+            if !use.isAnnounced || !use.reader.isAnnounced { announceLoss(in: entry.number) }
         } catch {
             link.send(.failure(tag, ControlFailure(describing: error)))
         }
     }
 
-    private func attach(
-        to source: MessageRequest.Source
-    ) async throws -> SessionService.Use<MessageFeed> {
-        try await sessions.acquire(source.session) {
-            await $0.feed(on: source.channel, mode: source.mode)
-        }
+    private func attach(to source: MessageRequest.Source) async throws -> Use {
+        try await sessions.acquire(source.session) { await $0.feeds(for: source.selector) }
     }
 
     /// Joins an interrupted session again, and waits while the room has no quorum for that.
-    private func reattach(
-        to source: MessageRequest.Source
-    ) async -> SessionService.Use<MessageFeed>? {
+    private func reattach(to source: MessageRequest.Source) async -> Use? {
         while !Task.isCancelled, (try? await sessions.find(source.session)) != nil {
             do {
                 return try await attach(to: source)
@@ -153,17 +162,18 @@ actor SubscriptionTable: LoopActor {
             let end: GroupSessionError? = await push(entry, in: session)
             await sessions.leases.release(session)
             if Task.isCancelled { return }
+            if entry.isDraining { return await finishDraining(entry) }
             guard end?.isInterruption == true, let use = await reattach(to: entry.request) else {
                 break
             }
-            let (next, feed): (Session, MessageFeed) = (use.session, use.reader)
             guard !Task.isCancelled else {
-                feed.close()
-                return await sessions.leases.release(next)
+                use.reader.feeds.close()
+                return await sessions.leases.release(use.session)
             }
-            exchange(&entry.feed, with: feed).close()
-            session = next
-            announceGap(in: entry)
+            exchange(&entry.feeds, with: use.reader.feeds).close()
+            if entry.isDraining { entry.feeds.seal() }
+            session = use.session
+            await entry.output.announceGap()
         }
         let failure: ControlFailure = await node.endOfSessionFailure
         guard remove(entry.number) else { return }
@@ -177,11 +187,20 @@ actor SubscriptionTable: LoopActor {
         link.send(.event(.ended, event))
     }
 
+    /// The subscription stays open, so that the client can acknowledge its last messages.
+    private func finishDraining(_ entry: Entry) async {
+        await entry.local?.task.value
+        await entry.output.flush()
+        if entries[entry.number] != nil {
+            link.send(.event(.drained, ["subscription": entry.number]))
+        }
+    }
+
     /// Pushes the messages and the gaps of one participation, and returns why that has ended.
     private func push(_ entry: Entry, in session: Session) async -> GroupSessionError? {
-        let topic: GapService.Topic = GapService.Topic(session.id, entry.request.channel)
-        let listener: Int = await gaps.addListener { [number = entry.number, start = entry.start] in
-            guard $0.concerns(topic, since: start) else { return }
+        let listener: Int = await gaps.addListener {
+            [number = entry.number, selector = entry.request.selector, start = entry.start] in
+            guard $0.concerns(selector, in: session.id, since: start) else { return }
             self.assumeIsolated { $0.announceLoss(in: number) }
         }
         let follower: Task<GroupSessionError?, Never> = Task { await follow(session, for: entry) }
@@ -190,19 +209,24 @@ actor SubscriptionTable: LoopActor {
                 announceLoss(in: entry.number)
             }
         }
-        await push(entry)
+        await withDiscardingTaskGroup {
+            [feeds = entry.feeds.feeds, number = entry.number, output = entry.output] group in
+            for await feed in feeds {
+                group.addTask { await self.push(feed, to: output, of: number) }
+            }
+        }
         departures.cancel()
         await gaps.removeListener(listener)
-        if Task.isCancelled { follower.cancel() }
+        if Task.isCancelled || entry.isDraining { follower.cancel() }
         return await follower.value
     }
 
     /// Announces the times that this node was out of touch, and returns why its participation ended.
     private func follow(_ session: Session, for entry: Entry) async -> GroupSessionError? {
-        let feed: MessageFeed = entry.feed
-        defer { feed.finish() }
+        let feeds: FeedSet = entry.feeds
+        defer { feeds.finish() }
         for await event in await session.events {
-            if case .back = event { announceGap(in: entry) }
+            if case .back = event { await entry.output.announceGap() }
             if case .invalidated(let reason) = event { return reason }
         }
         return nil
@@ -210,70 +234,63 @@ actor SubscriptionTable: LoopActor {
 
     /// The fast lane promises nothing, so a lost message is no gap there.
     private func announceLoss(in number: Int) {
-        if let entry = entries[number], entry.request.mode == .reliable { announceGap(in: entry) }
+        guard let entry = entries[number], entry.request.selector.mode != .unreliable else {
+            return
+        }
+        entry.output.assumeIsolated { $0.announceGap() }
     }
 
-    private func announceGap(in entry: Entry) {
-        guard !exchange(&entry.isInGap, with: true) else { return }
-        link.send(.event(.gap, ["subscription": entry.number]))
-    }
-
-    private func push(_ entry: Entry) async {
-        let feed: MessageFeed = entry.feed
-        while await feed.wait() {
-            while !link.isDrained, !Task.isCancelled { await client.waitUntilDrained() }
-            if Task.isCancelled { return }
-            let (messages, areAwaited): ([Message], Bool) = feed.take(bytes: Self.chunkBytes)
+    private func push(_ feed: MessageFeed, to output: SubscriptionOutput, of number: Int) async {
+        while await feed.wait(), await output.waitForSpace() {
+            let (messages, areAwaited): ([Message], Bool) = feed.take(
+                bytes: SubscriptionOutput.chunkBytes
+            )
             var sender: ParticipantID?
-            for message in messages where exchange(&sender, with: message.from) != message.from {
-                if entry.publishers.note(message.from) { announceLoss(in: entry.number) }
+            for message in messages
+            where message.mode == .reliable && exchange(&sender, with: message.from) != message.from
+            {
+                if entries[number]?.publishers.note(message.from) == true {
+                    announceLoss(in: number)
+                }
             }
-            await send(messages, areAwaited: areAwaited, in: entry, confirm: feed.confirm)
+            await output.send(messages, areAwaited: areAwaited) { feed.confirm($0) }
         }
     }
 
     private func openInbox(for entry: Entry, in session: Session) {
         let inbox: LocalInbox = LocalInbox(on: loop)
-        let topic: LocalBus.Topic = LocalBus.Topic(
-            session,
-            entry.request.channel,
-            entry.request.mode
-        )
-        entry.inbox = inbox
-        bus.assumeIsolated { $0.add(inbox, of: client, for: topic) }
-        Task {
-            for await _ in inbox.changes() { await push(inbox, to: entry) }
+        bus.assumeIsolated { [selector = entry.request.selector] in
+            $0.add(inbox, of: client, for: selector, in: session.id)
         }
+        let task: Task<Void, Never> = Task {
+            for await _ in inbox.changes() {
+                await push(inbox, to: entry.output)
+                if entry.isDraining, await inbox.isEmpty { return }
+            }
+        }
+        entry.local = (inbox, task)
     }
 
-    private func push(_ inbox: LocalInbox, to entry: Entry) async {
-        while true {
-            while !link.isDrained, !isClosed { await client.waitUntilDrained() }
-            guard let (messages, areAwaited) = await inbox.take() else { return }
-            await send(messages, areAwaited: areAwaited, in: entry) { count in
+    private func push(_ inbox: LocalInbox, to output: SubscriptionOutput) async {
+        while await output.waitForSpace(), let (messages, areAwaited) = await inbox.take() {
+            await output.send(messages, areAwaited: areAwaited) { count in
                 inbox.assumeIsolated { $0.confirm(count) }
             }
         }
     }
+}
 
-    /// Sends messages, and calls `confirm` as the client acknowledges them, or else when its socket has them.
-    private func send(
-        _ messages: [Message],
-        areAwaited: Bool,
-        in entry: Entry,
-        confirm: @escaping (Int) -> Void
-    ) async {
-        let acknowledges: Bool = entry.request.acknowledges
-        // No suspension may come between this and the write, or a `gap` sent then would hide the next one.
-        if !messages.isEmpty { entry.isInGap = false }
-        link.send(
-            .messages(messages, subscription: entry.number, areAwaited: areAwaited && acknowledges)
-        )
-        guard !acknowledges else {
-            return entry.unacknowledged.append(messages.count, confirm: confirm)
+/// The response to `messages.subscribe`.
+private struct OpenedSubscription: Encodable {
+    let subscription: Int
+    /// Present if the name looks like another system's wildcard, which may also be a channel's real name.
+    let warning: String?
+
+    init(_ number: Int, to selector: ChannelSelector) {
+        subscription = number
+        warning = selector.name.first(where: "*#>".contains).map {
+            "'\($0)' is no wildcard, and matches only itself; to get several channels, subscribe to their prefix"
         }
-        if !link.isDrained { await client.waitUntilDrained() }
-        if !link.isOver { confirm(messages.count) }
     }
 }
 

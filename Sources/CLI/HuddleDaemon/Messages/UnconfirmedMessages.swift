@@ -7,6 +7,8 @@ struct UnconfirmedMessages {
     private var offset: Int = 0
     private var total: Int = 0
 
+    var isEmpty: Bool { total == 0 }
+
     /// Adds a run of messages; `confirm` passes confirmations to their source.
     mutating func append(_ count: Int, confirm: @escaping (Int) -> Void) {
         guard count > 0 else { return }

@@ -87,6 +87,7 @@ package enum Request: Encodable, Sendable {
     case checkLock(lock: Int, confirm: Bool? = nil)
     case releaseLock(lock: Int)
     case listLocks
+    case listChannels
     case listConflicts(session: String?, local: Bool?, after: String? = nil, limit: Int? = nil)
     case acknowledgeConflicts(conflicts: [SeenConflict])
     case acknowledgeConflict(key: String?, about: String?, session: String?, local: Bool?)
@@ -157,6 +158,7 @@ package enum Request: Encodable, Sendable {
         case joinSession = "session.join"
         case leaveSession = "session.leave"
         case endSession = "session.end"
+        case listChannels = "channels.list"
         case openMessages = "messages.open"
         case listMessages = "messages.list"
         case sendMessage = "message.send"

@@ -7,22 +7,26 @@ from collections.abc import Iterator
 from .core.driver import BLOCKING, deadline_after, run
 from .core.exchange import Settings
 from .core.inbox import Inbox
-from .core.model import Lane, Message, Receipt, Sender
+from .core.model import Lane, Message, Receipt, Sender, Source
+from .errors import HuddleError
 
 __all__ = ["Lane", "Message", "Receipt", "Sender", "Subscription"]
 
 
 class Subscription:
-    """The messages of one channel, from the moment of its creation; senders wait for a slow reader.
+    """The messages of a channel or a prefix, from the moment of its creation; senders wait for a slow reader.
 
     A message counts as processed when the program asks for a later one, or closes the subscription other
     than because of an exception.
     """
 
-    def __init__(self, path: str, channel: str, session: str | None, lane: Lane, timeout: float,
-                 local: bool = False, reconnect: bool = False) -> None:
-        settings = Settings(path, timeout, reconnect)
-        self._inbox = run(Inbox.open(BLOCKING, settings, channel, session, lane, local))
+    def __init__(self, settings: Settings, source: Source) -> None:
+        self._inbox = run(Inbox.open(BLOCKING, settings, source))
+
+    @property
+    def skipped(self) -> int:
+        """How many messages were dropped because of `newest`, before the last one that was received."""
+        return self._inbox.skipped
 
     @property
     def gaps(self) -> int:
@@ -42,6 +46,13 @@ class Subscription:
         inbox.current = frame
         return message
 
+    def drain(self) -> None:
+        """Takes no more messages; iteration ends after those that the node has queued already.
+
+        `receive` then raises `HuddleError` with the code "drained". Any thread or signal handler may call it.
+        """
+        self._inbox.drain()
+
     def fileno(self) -> int:
         """The descriptor for `select`; call `receive(timeout=0)` until it raises before you wait on it."""
         return self._inbox.feed.fileno()
@@ -55,7 +66,13 @@ class Subscription:
 
     def __iter__(self) -> Iterator[Message]:
         while True:
-            yield self.receive()
+            try:
+                message = self.receive()
+            except HuddleError as error:
+                if error.code == "drained":
+                    return
+                raise
+            yield message
 
     def __enter__(self) -> Subscription:
         return self

@@ -10,7 +10,7 @@ from .core.connection import default_path
 from .core.driver import BLOCKING, run
 from .core.exchange import Settings
 from .core.model import (Confirmation, Direction, Identified, Lane, Line, Member, Message, Peer, Peers,
-                         Policy, Receipt)
+                         Policy, Receipt, Source)
 from .locks import Lock
 from .messages import Subscription
 from .values import Values
@@ -62,10 +62,15 @@ class Node:
         """Waits for a lock, and raises `Timeout` if it is still taken after `timeout` seconds."""
         return Lock(self.path, name, session, timeout, self._settings.reconnect)
 
-    def subscribe(self, channel: str, *, session: str | None = None, lane: Lane = "reliable",
-                  local: bool = False) -> Subscription:
-        """Starts to receive what other members send on a channel; with `local`, also what this node sends."""
-        return Subscription(self.path, channel, session, lane, self.timeout, local, self._settings.reconnect)
+    def subscribe(self, channel: str, *, session: str | None = None, lane: Lane | None = None,
+                  local: bool = False, prefix: bool = False, newest: int | None = None) -> Subscription:
+        """Starts to receive what other members send on a channel, on both lanes unless `lane` names one.
+
+        With `local`, it also gets what this node sends, and with `prefix` every channel that begins with `channel`.
+        With `newest`, at most that many unread messages are kept, so that the senders never wait.
+        """
+        settings = Settings(self.path, self.timeout, self._settings.reconnect)
+        return Subscription(settings, Source(channel, session, lane, local, prefix, newest))
 
     def publish(self, channel: str, *payloads: bytes | str, to: Peers | None = None,
                 session: str | None = None, lane: Lane = "reliable", confirm: Confirmation | None = None,

@@ -17,6 +17,8 @@ package final class ReadQueue {
         var consumed: Int
         /// The positions of the batch that the reader took from last, while that batch is queued.
         var batch: Range<Int> = 0..<0
+        /// The position from which the messages are no longer for this reader.
+        var limit: Int = .max
 
         init(topic: Topic, position: Int) {
             self.topic = topic
@@ -92,7 +94,7 @@ package final class ReadQueue {
         let needsReader: Bool = batch.envelope.flags.contains(.needsReader)
         let topic: Topic = topic(needsReader ? 0 : batch.envelope.topic)
         if needsReader {
-            let hasReader: Bool = !topic.readers.isEmpty
+            let hasReader: Bool = topic.takesPublications
             if isReliable, !hasReader || batch.envelope.flags.contains(.awaited) {
                 report.append(Release(arrivalOf: batch, hasReader: hasReader))
             }
@@ -171,6 +173,9 @@ package final class ReadQueue {
         reader.topic.withdraw(reader, into: &report)
         needsTimer = true
     }
+
+    /// Leaves a reader the messages that are queued, and gives it no more.
+    package func seal(_ reader: Reader) { reader.topic.seal(reader) }
 
     /// Returns the reader's next messages, at most `limit`.
     package func take(for reader: Reader, limit: Int = .max) -> Slice? {

@@ -36,6 +36,10 @@ final class Topic {
     /// The position before which all readers have finished.
     private var consumed: Int { readers.indices.reduce(untaken) { min($0, readers[$1].consumed) } }
 
+    var takesPublications: Bool { readers.indices.contains { readers[$0].limit == .max } }
+
+    func seal(_ reader: ReadQueue.Reader) { reader.limit = min(reader.limit, end) }
+
     func append(_ batch: MessageBatch, annotation: (any AnyObject & Sendable)?, holdsCredit: Bool) {
         let start: Int = exchange(&end, with: end + batch.payloads.count)
         cost += batch.cost
@@ -101,13 +105,15 @@ final class Topic {
     }
 
     func hasMessages(for reader: ReadQueue.Reader) -> Bool {
-        !entries.isEmpty && entries[entries.count &- 1].end > reader.position
+        guard !entries.isEmpty, entries[entries.count &- 1].end > reader.position else {
+            return false
+        }
+        return reader.limit == .max || nextEntry(for: reader) != nil
     }
 
     func take(for reader: ReadQueue.Reader, limit: Int) -> ReadQueue.Slice? {
         let position: Int = reader.position
-        let index: Int = entries.partition { entries[$0].end > position }
-        guard index < entries.count else { return nil }
+        guard let index = nextEntry(for: reader) else { return nil }
         let range: Range<Int> = entries[index].start..<entries[index].end
         let first: Int = max(0, position - range.lowerBound)
         let count: Int = min(limit, range.count - first)
@@ -119,6 +125,13 @@ final class Topic {
             annotation: entries[index].annotation,
             indices: first..<first + count
         )
+    }
+
+    @inline(__always)
+    private func nextEntry(for reader: ReadQueue.Reader) -> Int? {
+        let position: Int = reader.position
+        let index: Int = entries.partition { entries[$0].end > position }
+        return index < entries.count && entries[index].start < reader.limit ? index : nil
     }
 
     func takeFromSameBatch(for reader: ReadQueue.Reader) -> Int? {

@@ -69,7 +69,7 @@ final class Send {
     /// The numbers of deliveries that are not accepted, not finished, and neither finished nor skipped.
     private var (unaccepted, unfinished, awaited): (Int, Int, Int) = (0, 0, 0)
     private var skippedFailures: Int = 0
-    /// Whether having no reader is an answer like any other.
+    /// Whether having no reader is an answer like any other; the publisher then decides whom to wait for.
     private var needsReader: Bool = false
 
     init(_ context: Context) { self.context = context }
@@ -137,8 +137,7 @@ final class Send {
         let onlySkippedFailed: Bool =
             skippedFailures > 0 && skippedFailures == report.failures.count
         guard awaited == 0, unfinished > 0 || onlySkippedFailed,
-            !report.delivered.isEmpty
-                || needsReader && report.failures.contains(where: { $0.reason == .unread })
+            !report.delivered.isEmpty || needsReader
         else { return }
         emit { .continued($0) }
     }

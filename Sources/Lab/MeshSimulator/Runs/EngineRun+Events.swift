@@ -74,7 +74,8 @@ extension EngineRun {
         case .view(let view):
             if view.members.count == 1 { noteSoleView(view.epoch, of: life) }
             if view.isPrimary { try checkVotes(of: life) }
-        case .inviteBurned, .invitesChanged, .lock, .lobby, .messaging, .attachment,
+        case .inviteBurned, .invitesChanged, .lock, .lobby, .interestsSettled, .messaging,
+            .attachment,
             .peer, .clock, .versionMismatch, .store, .audit:
             break
         }

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+import threading
+import time
 from collections import deque
 from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import suppress
@@ -14,6 +16,22 @@ from ..errors import Timeout
 
 #: A node refuses more than 256 unanswered requests on a connection, and counts cancelled ones too.
 REQUEST_LIMIT = 128
+#: The seconds for which calls that need not wait may keep the event loop to themselves.
+TIME_SLICE = 0.002
+
+
+class _Slice(threading.local):
+    end = 0.0
+
+
+_slice = _Slice()
+
+
+async def share_loop() -> None:
+    """Lets other tasks run now and then; a backlog would otherwise starve them, even one that renews a lock."""
+    if time.monotonic() >= _slice.end:
+        await asyncio.sleep(0)
+        _slice.end = time.monotonic() + TIME_SLICE
 
 
 class _TaskWakeup:

@@ -13,6 +13,7 @@ from ..core.inbox import Inbox
 from ..core.lease import Lease
 from ..core.model import Message
 from ..errors import HuddleError
+from .driver import share_loop
 
 Opened = TypeVar("Opened", bound="Handle")
 
@@ -74,6 +75,15 @@ class Subscription(Handle):
         """How often messages may have been missed."""
         return self._inbox.gaps
 
+    @property
+    def skipped(self) -> int:
+        """How many messages were dropped because of `newest`, before the last one that was received."""
+        return self._inbox.skipped
+
+    def drain(self) -> None:
+        """Takes no more messages; iteration ends after those that the node has queued already."""
+        self._inbox.drain()
+
     async def receive(self, timeout: float | None = None) -> Message:
         """Returns the next message, or raises `Timeout`."""
         if self._is_receiving:
@@ -81,6 +91,7 @@ class Subscription(Handle):
                               "read it in one task, and pass the messages on")
         self._is_receiving = True
         try:
+            await share_loop()
             frame = self._inbox.poll() or await self._inbox.wait(deadline_after(timeout))
         finally:
             self._is_receiving = False
@@ -94,7 +105,12 @@ class Subscription(Handle):
         return self
 
     async def __anext__(self) -> Message:
-        return await self.receive()
+        try:
+            return await self.receive()
+        except HuddleError as error:
+            if error.code == "drained":
+                raise StopAsyncIteration from None
+            raise
 
 
 class Watch(Handle):
@@ -110,6 +126,7 @@ class Watch(Handle):
 
     async def receive(self, timeout: float | None = None) -> Change:
         """Returns the next key with its new value, which is `None` after a deletion."""
+        await share_loop()
         return await self._changes.receive(deadline_after(timeout))
 
     async def close(self) -> None:

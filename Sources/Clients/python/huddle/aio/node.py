@@ -11,9 +11,9 @@ from ..core.driver import Driver
 from ..core.exchange import Settings
 from ..core.inbox import Inbox
 from ..core.lease import Lease
-from ..core.model import Lane, Peers
+from ..core.model import Lane, Peers, Source
 from ..core.store import Store
-from .driver import AsyncioDriver
+from .driver import AsyncioDriver, share_loop
 from .handles import Handle, Lock, Opening, Subscription, Watch
 
 
@@ -70,17 +70,20 @@ class Node(Client, Handle):
 
         return Opening(steps())
 
-    def subscribe(self, channel: str, *, session: str | None = None, lane: Lane = "reliable",
-                  local: bool = False) -> Opening[Subscription]:
-        """Starts to receive what other members send on a channel; with `local`, also what this node sends."""
+    def subscribe(self, channel: str, *, session: str | None = None, lane: Lane | None = None,
+                  local: bool = False, prefix: bool = False, newest: int | None = None) -> Opening[Subscription]:
+        """As `huddle.Node.subscribe`."""
+        source = Source(channel, session, lane, local, prefix, newest)
+
         async def steps() -> Subscription:
-            return Subscription(await Inbox.open(self._driver, self._settings, channel, session, lane, local))
+            return Subscription(await Inbox.open(self._driver, self._settings, source))
 
         return Opening(steps())
 
     async def post(self, channel: str, payload: bytes | str, *, to: Peers | None = None,
                    session: str | None = None, lane: Lane = "reliable") -> None:
         """Queues a message, which a thread sends at once; it waits only while 4 MiB are queued."""
+        await share_loop()
         if steps := self.begin_post(channel, payload, to, session, lane):
             await steps
 

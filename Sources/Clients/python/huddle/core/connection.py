@@ -159,6 +159,19 @@ class Connection:
             del output[key]
         return True
 
+    def interject(self, line: bytes) -> None:
+        """Writes a short line from any thread or signal handler, on a connection that carries only short ones.
+
+        A Unix socket takes such a line whole or not at all, so it cannot split another.
+        """
+        try:
+            self._socket.send(line, socket.MSG_NOSIGNAL)
+        except BlockingIOError:
+            self.stream.output[self.stream.new_id()] = (line, [])
+        except OSError:
+            # The reader finds the end of the connection by itself.
+            pass
+
     def poller(self, events: int) -> select.poll | None:
         """Returns an object that waits for these events or the end; `None` once it is closed."""
         poll = select.poll()

@@ -14,7 +14,7 @@ from .encoding import encode, to_bytes
 from .exchange import Settings, establish, exchange, read_more
 from .feed import Feed
 from .link import ThreadLinks
-from .model import Call, Lane, Line, Message, Sender
+from .model import Call, Line, Message, Sender, Source
 from .stream import Frame
 
 #: The seconds for which closing waits for a stopped node to take the last acknowledgment.
@@ -34,9 +34,11 @@ class Inbox:
     def __init__(self, driver: Driver, settings: Settings, feed: Feed, channel: str) -> None:
         self.feed = feed
         self.gaps = 0
+        self.skipped = 0
         #: The frame of the message that the program is working on.
         self.current: Frame | None = None
         self._channel = channel
+        self._is_draining = False
         self._driver = driver
         self._settings = settings
         #: Who asked for that message, and the exception that it was handling then.
@@ -44,16 +46,23 @@ class Inbox:
         self._replies = ThreadLinks(driver, settings)
 
     @classmethod
-    async def open(cls, driver: Driver, settings: Settings, channel: str, session: str | None, lane: Lane,
-                   local: bool) -> Inbox:
-        fields = encode({"op": "messages.subscribe", "channel": channel, "session": session, "lane": lane,
-                         "local": local or None, "acknowledge": True})
+    async def open(cls, driver: Driver, settings: Settings, source: Source) -> Inbox:
+        fields = encode({"op": "messages.subscribe", "channel": source.channel, "session": source.session,
+                         "lane": source.lane, "local": source.local or None, "prefix": source.prefix or None,
+                         "newest": source.newest, "acknowledge": True})
 
         async def subscribe(driver: Driver, connection: Connection) -> Line:
             return await exchange(driver, connection, fields, settings.deadline())
 
         connection = await establish(driver, settings, subscribe, settings.deadline())
-        return cls(driver, settings, Feed(driver, settings, connection, subscribe), channel)
+        if warning := connection.greeting.get("warning"):
+            logging.getLogger("huddle").warning("huddle: in %r, %s with prefix=True", source.channel, warning)
+        return cls(driver, settings, Feed(driver, settings, connection, subscribe), source.channel)
+
+    def drain(self) -> None:
+        self._is_draining = True
+        connection = self.feed.connection
+        connection.interject(b'{"op":"messages.drain","subscription":%d}\n' % connection.greeting["subscription"])
 
     def poll(self) -> Frame | None:
         """Returns the frame of the next message, if that takes no I/O."""
@@ -84,13 +93,20 @@ class Inbox:
                 line, _, rest = frame
                 if "length" in line:
                     return frame
-                if "error" not in line:
-                    if line.get("event") == "gap":
+                event = line.get("event")
+                if "error" not in line and event != "drained":
+                    if event == "gap":
                         self._note_gap("a sender was out of reach")
+                    elif event == "skipped":
+                        self.skipped += line["count"]
                     connection.stream.advance(rest)
                     continue
                 await self._acknowledge(deadline)
-                end = from_response(line["error"])
+                end = from_response(line["error"]) if "error" in line else HuddleError(
+                    "drained", "the subscription has finished its backlog")
+            if self._is_draining:
+                self.feed.close()
+                raise end
             successor = await self.feed.successor(end, deadline)
             self._note_gap("the connection to the node was lost")
             self.feed.adopt(successor)
@@ -98,7 +114,10 @@ class Inbox:
     def message(self, frame: Frame) -> Message:
         line, payload, _ = frame
         sender = _sender(line["from"], line["fingerprint"])
-        return self._call(line["call"], payload, sender) if "call" in line else Message(payload, sender)
+        channel = line.get("channel", self._channel)
+        if "call" in line:
+            return self._call(line["call"], payload, sender, channel)
+        return Message(payload, sender, channel)
 
     async def close(self) -> None:
         reader, handled = self._reader
@@ -116,7 +135,7 @@ class Inbox:
         logging.getLogger("huddle").warning(
             "huddle: the subscription to %r may have missed messages, because %s", self._channel, cause)
 
-    def _call(self, number: int, payload: bytes, sender: Sender) -> Call:
+    def _call(self, number: int, payload: bytes, sender: Sender, channel: str) -> Call:
         # A call that the program keeps must not keep the subscription.
         driver = self._driver
         settings = self._settings
@@ -127,7 +146,7 @@ class Inbox:
                 sender.fingerprint.encode(), number, len(data))
             await links.get().request(fields, settings.deadline(), [data])
 
-        call = Call(payload, sender)
+        call = Call(payload, sender, channel)
         call.send_reply = lambda answer: driver.expose(reply(to_bytes(answer)))
         return call
 

@@ -42,11 +42,24 @@ class Sender(NamedTuple):
     fingerprint: str
 
 
+class Source(NamedTuple):
+    """What a subscription asks for."""
+
+    channel: str
+    session: str | None = None
+    lane: Lane | None = None
+    local: bool = False
+    prefix: bool = False
+    newest: int | None = None
+
+
 class Message(NamedTuple):
     """A received message."""
 
     payload: bytes
     sender: Sender
+    #: Empty for the reply to a call.
+    channel: str = ""
 
     @property
     def text(self) -> str:

@@ -1,0 +1,140 @@
+import MeshMessaging
+import MeshTransport
+import MeshWire
+
+/// Exchanges interests with the connected nodes, so that a publication goes only where it has a reader.
+///
+/// Nothing is sent unless this node or a peer publishes, and nothing is sent periodically.
+struct InterestRouter: Sendable {
+    /// By this time after a change of view, the other side of a partition has noticed it too.
+    private static let detectionMargin: Duration = .seconds(1)
+    /// How long a refresh waits for a peer, besides its round trips.
+    private static let refreshTimeout: Duration = .milliseconds(200)
+
+    private(set) var own: InterestAdvertiser = InterestAdvertiser()
+    private(set) var peers: PeerInterests = PeerInterests()
+    /// The other members of the view.
+    private var members: [ProcessID] = []
+    private var viewChangedAt: Instant = .distantPast
+    private var refreshes: [(request: RequestID, deadline: Instant)] = []
+
+    mutating func didInstallView(others: [ProcessID], now: Instant) {
+        members = others
+        viewChangedAt = now
+        peers.invalidate()
+    }
+
+    /// Notes that this process has not run for so long that the others may have dropped it.
+    mutating func didStall() { peers.invalidate() }
+
+    mutating func didConnect(_ node: NodeID, isResumed: Bool) {
+        peers.forget(node)
+        // An update from before must not pass for the answer to the next query.
+        peers.invalidate()
+        if !isResumed { own.forget(node) }
+    }
+
+    mutating func didDisconnect(_ node: NodeID) {
+        peers.forget(node)
+        own.forget(node)
+    }
+
+    /// Returns whether a refresh would ask anybody.
+    func isRefreshDue(links: [Link], now: Instant) -> Bool {
+        !dueForQuery(links: links, now: now).isEmpty
+    }
+
+    mutating func handle(
+        _ command: InterestCommand,
+        links: [Link],
+        roundTrip: Duration,
+        endpoint: inout Endpoint,
+        now: Instant
+    ) {
+        switch command {
+        case .add(let request, let interest): own.add(interest, for: request, now: now)
+        case .remove(let request): own.remove(request)
+        case .refresh(let request):
+            for process in dueForQuery(links: links, now: now) {
+                let query: InterestMessage = peers.makeQuery(for: process, now: now)
+                Self.send(query, to: process.nodeID, endpoint: &endpoint, now: now)
+            }
+            refreshes.append((request, now + Self.refreshTimeout + roundTrip * 2))
+        }
+    }
+
+    mutating func receive(
+        _ bytes: [UInt8],
+        from node: NodeID,
+        endpoint: inout Endpoint,
+        now: Instant
+    ) {
+        switch try? InterestMessage(decoding: bytes) {
+        case .query(let number, let lacksSet):
+            own.receiveQuery(number, lacksSet: lacksSet, from: node)
+        case .acknowledgment(let serial): own.receiveAcknowledgment(serial, from: node)
+        case .update(let update):
+            peers.receive(update, from: node)
+            Self.send(
+                .acknowledgment(serial: update.serial),
+                to: node,
+                endpoint: &endpoint,
+                now: now
+            )
+        case nil: break
+        }
+    }
+
+    /// Sends the updates that are due, and answers the commands that are done.
+    mutating func advance(endpoint: inout Endpoint, now: Instant, into events: EngineEvents) {
+        for (node, message) in own.takeMessages(now: now) {
+            Self.send(message, to: node, endpoint: &endpoint, now: now)
+        }
+        let since: Instant = now - Self.detectionMargin
+        let isViewNew: Bool = viewChangedAt > since
+        let settled: [(request: RequestID, isKnown: Bool)] = own.takeSettled(
+            isInReach: { [members] node in
+                isViewNew || members.contains { $0.nodeID == node }
+                    || endpoint.lastHeard(of: node) ?? .distantPast > since
+            },
+            now: now
+        )
+        for (request, isKnown) in settled {
+            events.append(.interestsSettled(request, isComplete: isKnown))
+        }
+        guard !refreshes.isEmpty else { return }
+        let isComplete: Bool = members.allSatisfy { peers.current(of: $0) != nil }
+        for refresh in refreshes where isComplete || refresh.deadline <= now {
+            events.append(.interestsSettled(refresh.request, isComplete: isComplete))
+        }
+        refreshes.removeAll { isComplete || $0.deadline <= now }
+    }
+
+    func deadline(now: Instant) -> Instant? {
+        earliest(own.deadline(now: now), refreshes.lazy.map(\.deadline).min())
+    }
+
+    private func dueForQuery(links: [Link], now: Instant) -> [ProcessID] {
+        members.filter { peers.isQueryDue(for: $0, now: now) && links[$0.nodeID]?.process == $0 }
+    }
+
+    private static func send(
+        _ message: InterestMessage,
+        to node: NodeID,
+        endpoint: inout Endpoint,
+        now: Instant
+    ) {
+        let options: SendOptions = SendOptions(
+            isOrdered: false,
+            expires: now + InterestMessage.retryInterval * 2
+        )
+        // If the channel is full, the retry gets through.
+        _ = try? endpoint.send(
+            message.encoded,
+            on: ConsensusLane.channel,
+            to: node,
+            options: options,
+            now: now
+        )
+    }
+}
