@@ -4,6 +4,7 @@ import asyncio
 import json
 import signal
 import time
+from contextlib import suppress
 
 import pytest
 
@@ -36,6 +37,20 @@ def test_a_prefix_gets_ten_thousand_channels(mesh):
             messages = [inbox.receive(60) for _ in names]
             assert sorted(message.channel for message in messages if message.channel == message.text) == sorted(names)
         ada.flush(60)
+
+
+def test_a_stopped_reader_of_a_prefix_keeps_a_bounded_number_of_fast_messages(mesh):
+    ada, bob = mesh.start("ada", "bob")
+    with bob.subscribe("t/", prefix=True) as inbox, bob.subscribe("t/", prefix=True, newest=1) as monitor:
+        arrived = 0
+        while arrived < 3000:
+            ada.publish(f"t/{arrived % 100}", bytes(15_000), lane="fast")
+            with suppress(huddle.Timeout):
+                monitor.receive(1)
+                arrived += 1
+        inbox.drain()
+        # 32 MiB, and what the socket holds.
+        assert 2236 <= sum(1 for _ in inbox) < 2500
 
 
 def test_a_named_lane_excludes_the_other(mesh):

@@ -61,7 +61,10 @@ package final class FeedSet: Sendable {
         guard selector.matches(channel) else { return }
         state.withLock { state in
             guard state.isOpen, state.channels.insert(channel).inserted else { return }
-            let feed: MessageFeed = MessageFeed(queue)
+            let feed: MessageFeed = MessageFeed(
+                queue,
+                mode: channel.lane == .reliable ? .reliable : .unreliable
+            )
             state.feeds.append((channel, feed))
             continuation.yield(feed)
         }
@@ -84,10 +87,14 @@ package final class FeedSet: Sendable {
     package func finish() { for feed in end() { feed.finish() } }
 
     /// Takes no more messages; each feed ends when those that are queued have been taken.
-    package func seal() { for feed in end() { feed.seal() } }
+    package func seal() {
+        interest.withdraw()
+        for feed in end() { feed.seal() }
+    }
 
     /// Gives up the messages that are not confirmed.
     package func close() {
+        interest.withdraw()
         for feed in end() {
             feed.close()
             feed.finish()
@@ -95,7 +102,6 @@ package final class FeedSet: Sendable {
     }
 
     private func end() -> [MessageFeed] {
-        interest.withdraw()
         continuation.finish()
         return state.withLock { state in
             state.isOpen = false

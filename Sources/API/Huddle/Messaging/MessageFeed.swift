@@ -10,11 +10,13 @@ package final class MessageFeed: Suspending, @unchecked Sendable {
         let reader: ReadQueue.Reader
     }
 
+    package let mode: DeliveryMode
     private let queue: SharedReadQueue
     private let cursor: Cursor
     private var (isFinished, isClosed): (Bool, Bool) = (false, false)
 
-    init(_ queue: SharedReadQueue) {
+    init(_ queue: SharedReadQueue, mode: DeliveryMode) {
+        self.mode = mode
         self.queue = queue
         cursor = queue.update { Cursor(reader: $0.subscribe()) }
     }
@@ -80,6 +82,6 @@ extension Session {
     /// Returns a new reader of a channel on which the daemons talk, and whose messages are never filtered.
     package func feed(onInternal channel: String) async -> MessageFeed {
         assert(Publication.isInternal(channel.utf8))
-        return await handle.read { MessageFeed($0.inbox.queue(Channel(channel))) }
+        return await handle.read { MessageFeed($0.inbox.queue(Channel(channel)), mode: .reliable) }
     }
 }

@@ -1,7 +1,7 @@
 import Huddle
 import MeshWire
 
-/// The newest messages of a subscription whose senders never wait for it.
+/// The newest messages for a client, whose senders do not wait for it.
 struct NewestMessages {
     private static let byteLimit: Int = 32 << 20
 

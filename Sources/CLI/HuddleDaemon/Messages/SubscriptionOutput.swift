@@ -14,7 +14,9 @@ actor SubscriptionOutput: LoopActor {
     private let client: Client
     private var unacknowledged: UnconfirmedMessages = UnconfirmedMessages()
     private var newest: NewestMessages?
-    /// Writes the newest messages, while there are any.
+    /// The fast messages of a prefix that wait for the socket; a peer could fill any number of channels' queues.
+    private var overflow: NewestMessages = NewestMessages(limit: 16_384)
+    /// Writes ``newest`` or ``overflow``, while that has messages.
     private var writer: Task<Void, Never>?
     private let acknowledgments: Broadcast<Void> = Broadcast(capacity: 1)
     /// Whether no reliable message has followed the last `gap`.
@@ -32,8 +34,8 @@ actor SubscriptionOutput: LoopActor {
     }
 
     /// Waits until the sources may take more messages; returns `false` if the subscription has ended.
-    func waitForSpace() async -> Bool {
-        if newest == nil { await waitForSocket() }
+    func waitForSpace(on mode: DeliveryMode = .reliable) async -> Bool {
+        if newest == nil, mode == .reliable || !request.selector.isPrefix { await waitForSocket() }
         return !isClosed
     }
 
@@ -52,6 +54,11 @@ actor SubscriptionOutput: LoopActor {
         // A fast message holds no sender back, and its queue may drop it at any time.
         let isHeld: Bool = first.mode == .reliable
         if !isHeld { confirm(messages.count) }
+        if !isHeld, request.selector.isPrefix, !link.isDrained || writer != nil {
+            overflow.append(messages)
+            writer = writer ?? Task { await writeOverflow() }
+            return
+        }
         write(messages, areAwaited: areAwaited) { if isHeld { confirm($0) } }
         guard isHeld, !request.acknowledges else { return }
         if !link.isDrained { await client.waitUntilDrained() }
@@ -92,6 +99,15 @@ actor SubscriptionOutput: LoopActor {
         )
         link.send(.messages(messages, heading))
         if request.acknowledges { unacknowledged.append(messages.count, confirm: confirm) }
+    }
+
+    private func writeOverflow() async {
+        defer { writer = nil }
+        while !overflow.isEmpty {
+            await waitForSocket()
+            guard !isClosed else { return }
+            write(overflow.take(bytes: Self.chunkBytes).messages, areAwaited: false) { _ in }
+        }
     }
 
     /// Keeps the messages here until the client has finished the last ones, because the socket cannot drop any.

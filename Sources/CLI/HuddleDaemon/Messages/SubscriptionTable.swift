@@ -241,7 +241,7 @@ actor SubscriptionTable: LoopActor {
     }
 
     private func push(_ feed: MessageFeed, to output: SubscriptionOutput, of number: Int) async {
-        while await feed.wait(), await output.waitForSpace() {
+        while await feed.wait(), await output.waitForSpace(on: feed.mode) {
             let (messages, areAwaited): ([Message], Bool) = feed.take(
                 bytes: SubscriptionOutput.chunkBytes
             )
