@@ -5,6 +5,7 @@ import json
 import signal
 import time
 from contextlib import suppress
+from itertools import islice
 
 import pytest
 
@@ -15,14 +16,14 @@ from support import python, run, start_subscriber
 
 def test_a_prefix_gets_its_channels_on_both_lanes(mesh):
     ada, bob = mesh.start("ada", "bob")
-    with bob.subscribe("robot/", prefix=True, local=True) as inbox, bob.subscribe("", prefix=True) as everything:
+    with bob.subscribe("robot/", prefix=True, local=True) as inbox, bob.subscribe("", prefix=True) as every:
         assert ada.publish("robots", "x").received == ["bob"]
         ada.publish("robot/1", "a")
         ada.publish("robot/2", "b", lane="fast")
         bob.publish("robot/3", "c")
-        messages = sorted((message.channel, message.text) for message in (inbox.receive(60) for _ in range(3)))
+        messages = sorted((message.channel, message.text) for message in islice(inbox, 3))
         assert messages == [("robot/1", "a"), ("robot/2", "b"), ("robot/3", "c")]
-        assert sorted(everything.receive(60).channel for _ in range(3)) == ["robot/1", "robot/2", "robots"]
+        assert sorted(every.receive(60).channel for _ in range(3)) == ["robot/1", "robot/2", "robots"]
         with pytest.raises(huddle.Timeout):
             inbox.receive(0)
 
@@ -35,7 +36,8 @@ def test_a_prefix_gets_ten_thousand_channels(mesh):
             for name in names:
                 ada.post(name, name)
             messages = [inbox.receive(60) for _ in names]
-            assert sorted(message.channel for message in messages if message.channel == message.text) == sorted(names)
+            assert sorted(message.channel for message in messages) == sorted(names)
+            assert all(message.channel == message.text for message in messages)
         ada.flush(60)
 
 
@@ -144,7 +146,8 @@ def test_the_commands_show_channels(mesh):
         ada.publish("robot/\x1b1", "x" * 500)
         prefix, channel = json.loads(run(cy, "channels", "--json").stdout)["channels"]
         assert (prefix["name"], prefix["isPrefix"], prefix["publishers"]) == ("robot/", True, [])
-        assert [member["name"] for member in channel["subscribers"] + channel["publishers"]] == ["bob", "cy", "ada"]
+        members = channel["subscribers"] + channel["publishers"]
+        assert [member["name"] for member in members] == ["bob", "cy", "ada"]
         assert channel["bytesPerSecond"] == pytest.approx(500 * channel["messagesPerSecond"])
         assert channel["messagesPerSecond"] > 0
         table = run(ada, "channels").stdout

@@ -66,8 +66,8 @@ class Node:
                   local: bool = False, prefix: bool = False, newest: int | None = None) -> Subscription:
         """Starts to receive what other members send on a channel, on both lanes unless `lane` names one.
 
-        With `local`, it also gets what this node sends, and with `prefix` every channel that begins with `channel`.
-        With `newest`, at most that many unread messages are kept, so that the senders never wait.
+        With `local`, it also gets what this node sends, and with `prefix` every channel that begins with
+        `channel`. With `newest`, at most that many unread messages are kept, so that the senders never wait.
         """
         settings = Settings(self.path, self.timeout, self._settings.reconnect)
         return Subscription(settings, Source(channel, session, lane, local, prefix, newest))

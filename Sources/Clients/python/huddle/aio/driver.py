@@ -28,7 +28,7 @@ _slice = _Slice()
 
 
 async def share_loop() -> None:
-    """Lets other tasks run now and then; a backlog would otherwise starve them, even one that renews a lock."""
+    """Lets other tasks run now and then; a backlog would starve them, even one that renews a lock."""
     if time.monotonic() >= _slice.end:
         await asyncio.sleep(0)
         _slice.end = time.monotonic() + TIME_SLICE

@@ -71,7 +71,8 @@ class Node(Client, Handle):
         return Opening(steps())
 
     def subscribe(self, channel: str, *, session: str | None = None, lane: Lane | None = None,
-                  local: bool = False, prefix: bool = False, newest: int | None = None) -> Opening[Subscription]:
+                  local: bool = False, prefix: bool = False,
+                  newest: int | None = None) -> Opening[Subscription]:
         """As `huddle.Node.subscribe`."""
         source = Source(channel, session, lane, local, prefix, newest)
 

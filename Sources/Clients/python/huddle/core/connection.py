@@ -160,7 +160,7 @@ class Connection:
         return True
 
     def interject(self, line: bytes) -> None:
-        """Writes a short line from any thread or signal handler, on a connection that carries only short ones.
+        """Writes a short line from any thread or signal handler, on a connection without long ones.
 
         A Unix socket takes such a line whole or not at all, so it cannot split another.
         """

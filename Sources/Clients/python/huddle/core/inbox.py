@@ -62,7 +62,8 @@ class Inbox:
     def drain(self) -> None:
         self._is_draining = True
         connection = self.feed.connection
-        connection.interject(b'{"op":"messages.drain","subscription":%d}\n' % connection.greeting["subscription"])
+        number = connection.greeting["subscription"]
+        connection.interject(b'{"op":"messages.drain","subscription":%d}\n' % number)
 
     def poll(self) -> Frame | None:
         """Returns the frame of the next message, if that takes no I/O."""
