@@ -61,6 +61,28 @@ struct ConnectionRateTests {
         #expect(share >= 0.95 * payload, "\(share)")
     }
 
+    @Test(
+        "after a trickle, the first 5 s at 100 ms and 20 % loss use 70 % of the link",
+        arguments: UInt64(1)...20
+    )
+    func startUnderLoss(seed: UInt64) throws {
+        var link = ConnectionPair.Link()
+        link.delay = .milliseconds(50)
+        link.rate = 1_250_000
+        link.queue = .milliseconds(50)
+        link.loss = 0.2
+        var pair = ConnectionPair(seed: seed, link: link)
+        let channel = try pair.left.openChannel(name: [1], class: .normal)
+        let back = try pair.right.openChannel(name: [1], class: .normal)
+        for _ in 0..<20 {
+            _ = try pair.right.send([1], on: back, now: pair.now)
+            _ = try pair.left.send([1], on: channel, now: pair.now)
+            pair.run(for: .milliseconds(100))
+        }
+        let bytes = bulk(&pair, channel, for: .seconds(5), message: 16_384)
+        #expect(Double(bytes) >= 0.7 * 1_250_000 * 5)
+    }
+
     @Test("25 % of packets later by 5 ms: the rate is unharmed (quinn#2711, msquic#1237)")
     func reorderedRate() throws {
         var link = ConnectionPair.Link()

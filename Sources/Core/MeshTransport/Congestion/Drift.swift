@@ -62,6 +62,10 @@ struct Drift: Sendable {
     /// The most loss that is taken for the link's own.
     static let randomLossMaximum = 0.6
     static let initialPackets = 10
+    /// The loss of a round with fewer packets varies too much by chance to end the start.
+    private static let startLossPackets: Int = 100
+    /// The share of lost packets from which the start takes a path for lossy.
+    private static let lossyShare: Double = 0.02
     /// The longest round trip of a path that counts as local.
     static let localRoundTrip: Double = 0.004
     /// With no more than this in flight, a connection counts as idle.
@@ -251,10 +255,13 @@ struct Drift: Sendable {
         if sample.isFull { lastFull = now }
         switch mode {
         case .start:
-            if sample.isFull { size += gone }
+            // The end of a round confirms a queue only after the window has doubled twice more. On a lossy
+            // path, the overflow would take many round trips to repair.
+            let delay: Double = (sample.roundTrip?.inSeconds ?? 0) - baseTime
+            let isLossy: Bool = quietTally.share >= Self.lossyShare
+            if sample.isFull, !isLossy || delay <= startQueueLimit { size += gone }
 
             // On a slow link, the queue would overflow long before the round ends.
-            let delay: Double = (sample.roundTrip?.inSeconds ?? 0) - baseTime
             if sample.isFull, delay > max(baseTime, 0.03) { leaveStart() }
         case .cruise:
             if sample.lostPackets.all > 0 { yieldToOverflow() }
@@ -362,6 +369,9 @@ struct Drift: Sendable {
         round = Round()
     }
 
+    /// The queueing delay above which the start takes the path for full.
+    private var startQueueLimit: Double { max(baseTime / 4, 2 * target, 0.0005) }
+
     private mutating func endStartRound(_ delay: Double, _ sample: AckSample) {
         guard round.isFull else { return }
         let rate = bandwidth.value
@@ -371,9 +381,10 @@ struct Drift: Sendable {
             slowRounds = 0
             bestRate = rate
         }
-        let hasQueue = delay > max(baseTime / 4, 2 * target, 0.0005)
-        let hasLoss = slowRounds >= 1 && round.tally.share > quietTally.share + 0.1
-        guard hasQueue || slowRounds >= 3 || hasLoss else { return }
+        let hasLoss: Bool =
+            slowRounds >= 1 && round.tally.packets >= Self.startLossPackets
+            && round.tally.share > quietTally.share + 0.1
+        guard delay > startQueueLimit || slowRounds >= 3 || hasLoss else { return }
         leaveStart()
     }
 

@@ -62,7 +62,12 @@ struct LossEpisode: Sendable {
     }
 
     /// Whether the delivered rate grew, which a policer does not allow.
-    var isAccelerating: Bool { deliveredRate > 1.1 * latest.rate(since: first) }
+    ///
+    /// Later runs that are too brief for ``deliveredRate`` count only if they are much faster, as after a trickle.
+    var isAccelerating: Bool {
+        let overall: Double = latest.rate(since: first)
+        return deliveredRate > 1.1 * overall || latest.rate(since: middle.older) > 2 * overall
+    }
 
     /// The standard deviation that ``loss`` would have if its runs were random.
     ///

@@ -281,7 +281,10 @@ final class SendRate {
     /// Passes samples to the controllers; to the background's only while it is in use.
     func control(now: Instant) {
         samples.all.inFlight = inFlight.all
+        let wasStarting: Bool = congestion.mode == .start
         congestion.take(samples.all, now: now)
+        // The packets that the start has left in flight overflow its queue, which is no policer.
+        if wasStarting, congestion.mode != .start, !isQueueShort { policer.interrupt(now: now) }
         guard inFlight.background > 0 || samples.background.packets.all > 0 else { return }
         let sample: AckSample = samples.yielding(
             isFull: isLimited.background,

@@ -38,6 +38,13 @@ struct ReceiveWindow: Sendable {
         return isHalfUsed && queueUpdate()
     }
 
+    /// Grows to a size, and returns whether an update is to be queued; after each step, so some may be lost.
+    mutating func widen(to bytes: Int) -> Bool {
+        guard bytes > size else { return false }
+        size = bytes
+        return queueUpdate()
+    }
+
     /// Returns `false` if an update is queued already.
     mutating func queueUpdate() -> Bool { !exchange(&isUpdateQueued, with: true) }
 

@@ -220,6 +220,16 @@ final class ReliableReceiver {
         if window.fit(total) { output.frames.enqueue(.windowAll) }
     }
 
+    /// Widens both windows far beyond what waits behind a gap.
+    ///
+    /// The gap may take several round trips to fill, and a starting sender doubles its rate in each.
+    /// A larger factor would let more of a start flood into a policer.
+    private func makeRoomForRecovery(_ channel: IncomingChannel) {
+        let size: Int = min(8 * Int(channel.window.held), windowMaximum)
+        if channel.window.widen(to: size) { output.frames.enqueue(.window(channel.number)) }
+        if window.widen(to: size) { output.frames.enqueue(.windowAll) }
+    }
+
     // MARK: Delivery
 
     @discardableResult
@@ -260,6 +270,7 @@ final class ReliableReceiver {
                 slotCount -= 1
                 throw error
             }
+            if sequence != channel.next, windowsMayGrow { makeRoomForRecovery(channel) }
             guard let whole else { return }
             if header.isUnordered, sequence != channel.next {
                 guard channel.isOpen else { return channel.early.append(sequence) }
