@@ -97,6 +97,12 @@ import Testing
         }
     }
 
+    @Test("a subscriber behind a partition waits until a publisher on a slow link has noticed it")
+    func slowPublisher() async throws {
+        let report = try await DaemonRun(seed: 628_096_067).run()
+        #expect(report.violation?.detail == nil)
+    }
+
     @Test("a subscriber on the publisher's node does not wait for members that are cut off")
     func pulledCable() async throws {
         try await Cluster.room(of: 3) { cluster in

@@ -1,4 +1,5 @@
 import MeshWire
+import TestSupport
 import Testing
 
 @testable import MeshEngine
@@ -97,6 +98,29 @@ import Testing
         #expect(try deliver() == 0)
         try deliver(now: .zero + .seconds(5))
         #expect(covers("a/b") == false)
+    }
+
+    @Test("mutated messages never trap, and those that are accepted can be applied")
+    mutating func mutations() throws {
+        try ask()
+        let change = InterestMessage.Update.Change(interest: interest("a/b"), isPresent: true)
+        let samples: [InterestMessage] = [
+            .query(300, lacksSet: true), .acknowledgment(serial: 1 << 40),
+            .update(.init(serial: 2, isReset: true, confirmed: 1, changes: [change, change])),
+        ]
+        var generator = SeededGenerator(seed: 23)
+        for sample in samples {
+            #expect(try InterestMessage(decoding: sample.encoded) == sample)
+            var rejected = 0
+            for _ in 0..<5000 {
+                var bytes = sample.encoded
+                mutate(&bytes, using: &generator)
+                let message = try? InterestMessage(decoding: bytes)
+                if message == nil { rejected += 1 }
+                if case .update(let update) = message { publisher.receive(update, from: Self.node) }
+            }
+            #expect((1..<5000).contains(rejected))
+        }
     }
 
     @Test("a peer cannot grow its set without bound") mutating func flood() throws {

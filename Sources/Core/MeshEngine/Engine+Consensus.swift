@@ -95,6 +95,7 @@ extension Engine {
         discovery.setView(view.epoch)
         interests.didInstallView(
             others: view.members.map(\.process).filter { $0 != process },
+            roundTrip: messaging.roundTrip,
             now: now
         )
         messaging.isPrimary = view.primary

@@ -6,8 +6,6 @@ import MeshWire
 ///
 /// Nothing is sent unless this node or a peer publishes, and nothing is sent periodically.
 struct InterestRouter: Sendable {
-    /// By this time after a change of view, the other side of a partition has noticed it too.
-    private static let detectionMargin: Duration = .seconds(1)
     /// How long a refresh waits for a peer, besides its round trips.
     private static let refreshTimeout: Duration = .milliseconds(200)
 
@@ -16,11 +14,15 @@ struct InterestRouter: Sendable {
     /// The other members of the view.
     private var members: [ProcessID] = []
     private var viewChangedAt: Instant = .distantPast
+    /// By this time after that change, the other side of a partition has changed its view too.
+    private var detectionMargin: Duration = .zero
     private var refreshes: [(request: RequestID, deadline: Instant)] = []
 
-    mutating func didInstallView(others: [ProcessID], now: Instant) {
+    mutating func didInstallView(others: [ProcessID], roundTrip: Duration, now: Instant) {
         members = others
         viewChangedAt = now
+        // A side with several members needs some round trips to agree.
+        detectionMargin = .seconds(1) + roundTrip * 3
         peers.invalidate()
     }
 
@@ -90,7 +92,7 @@ struct InterestRouter: Sendable {
         for (node, message) in own.takeMessages(now: now) {
             Self.send(message, to: node, endpoint: &endpoint, now: now)
         }
-        let since: Instant = now - Self.detectionMargin
+        let since: Instant = now - detectionMargin
         let isViewNew: Bool = viewChangedAt > since
         let settled: [(request: RequestID, isKnown: Bool)] = own.takeSettled(
             isInReach: { [members] node in

@@ -12,8 +12,10 @@ struct PeerInterests: Sendable {
         var serial: UInt64 = 0
         /// The last query that it has confirmed.
         var confirmed: UInt64 = 0
-        /// The last query that was sent to it, and when that may be repeated.
-        var asked: (query: UInt64, retryAt: Instant) = (0, .distantPast)
+        /// The last query that was sent to it.
+        var asked: UInt64 = 0
+        /// When that query may be repeated.
+        var retryAt: Instant = .distantPast
     }
 
     /// Only the answer to the query with this number makes a set current.
@@ -34,13 +36,14 @@ struct PeerInterests: Sendable {
 
     func isQueryDue(for process: ProcessID, now: Instant) -> Bool {
         guard let peer = peers[process.nodeID] else { return true }
-        return peer.confirmed != query && (peer.asked.query != query || peer.asked.retryAt <= now)
+        return peer.confirmed != query && (peer.asked != query || peer.retryAt <= now)
     }
 
     mutating func makeQuery(for process: ProcessID, now: Instant) -> InterestMessage {
         var peer: Peer = peers[process.nodeID] ?? Peer(process: process)
         assert(peer.process == process, "a new process has a new connection")
-        peer.asked = (query, now + InterestMessage.retryInterval)
+        peer.asked = query
+        peer.retryAt = now + InterestMessage.retryInterval
         peers[process.nodeID] = peer
         return .query(query, lacksSet: peer.set == nil)
     }

@@ -214,7 +214,7 @@ extension Engine {
         }
         for request in closed.lockRequests { events.append(.lock(request, .ended(.lost))) }
         lobbyHost.close()
-        interests.didInstallView(others: [], now: now)
+        interests.didInstallView(others: [], roundTrip: .zero, now: now)
         endpoint.closeInvites(now: now)
         endpoint.closeAll(reason: .leaving, now: now)
         endpoint.setRoom(nil, now: now)
