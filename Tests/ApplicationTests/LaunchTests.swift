@@ -106,4 +106,17 @@ import Testing
         try await stage.heal()
         #expect(inbox.drain().map(\.payload) == [[1], [2], [3]])
     }
+
+    @Test("reports what it has posted if it leaves before its join")
+    func abandonedPosts() async throws {
+        let stage = try await Stage(3, isDurable: true)
+        try await stage.run(1) { try await $0.values.set("note", to: [1]) }
+        try await launchOffline(stage)
+        let session = try await session("test", stage)
+        let failures = try await stage.wait { await session.deliveryFailures }
+        try session.post([1], on: "chat")
+        let node = stage.members[1].node
+        try await stage.wait { try await node.room?.leave() }
+        #expect(failures.drain() == [.sessionInvalidated])
+    }
 }

@@ -100,13 +100,10 @@ struct MessagingCodingTests {
         }
     }
 
-    @Test(
-        "an envelope that needs a reader asks for exactly one kind of receipt",
-        arguments: [16, 22] as [UInt8]
-    )
-    func invalidFlags(flags: UInt8) {
+    @Test("an envelope that needs a reader asks for at most one kind of receipt")
+    func invalidFlags() {
         #expect(throws: WireError.reserved(at: 2)) {
-            try Self.decode("stream.batch", [0, 1, flags])
+            try Self.decode("stream.batch", [0, 1, 22])
         }
     }
 

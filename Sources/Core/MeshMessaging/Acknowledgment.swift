@@ -53,7 +53,7 @@ package enum FlowControl {
     /// Messages are refused above these totals, since a window can be exceeded by one message.
     package static let channelLimit: Int = 256 << 20
     package static let nodeLimit: Int = 1 << 30
-    package static let channelsPerSession: Int = 4096
+    package static let channelsPerSession: Int = 16_384
 
     /// Estimates the memory that a batch occupies at the receiver.
     static func cost(bytes: Int, messages: Int) -> Int { bytes + 64 * messages + 256 }

@@ -17,9 +17,9 @@ package struct Envelope: Hashable, Sendable {
         package static let awaited: Flags = Flags(rawValue: 2)
         /// The sender wants a receipt when the application has read the batch.
         package static let receipt: Flags = Flags(rawValue: 4)
-        /// The batch is only for a channel that has a reader; it comes with `awaited` or `receipt`.
+        /// The batch is only for a channel that has a reader; it never comes with both flags above.
         ///
-        /// With `awaited`, the receipt is sent as soon as the batch is queued for a reader.
+        /// Without `receipt`, the batch counts as read once it is queued for a reader.
         package static let needsReader: Flags = Flags(rawValue: 16)
     }
 
@@ -46,8 +46,9 @@ package struct Envelope: Hashable, Sendable {
         let last: Int = bytes.byteCount - 1
         guard let bits: UInt8 = bytes.integer(at: last) else { throw .truncated(at: 0) }
         let flags: Flags = Flags(rawValue: bits & ~topicFlag & (1 << sizeShift - 1))
-        guard !flags.contains(.needsReader) || flags.contains(.awaited) != flags.contains(.receipt)
-        else { throw .reserved(at: last) }
+        if flags.contains(.needsReader), flags.contains(.awaited), flags.contains(.receipt) {
+            throw .reserved(at: last)
+        }
         let start: Int = last - 1 - Int(bits >> sizeShift)
         let end: Int = bits & topicFlag == 0 ? start : start - 8
         guard end >= 0 else { throw .truncated(at: 0) }

@@ -5,7 +5,7 @@ package import MeshWire
 /// It is a transport message of its own, so that it survives the expiry of any of them.
 package struct StateMarker: Hashable, Sendable {
     /// The last byte, which no ``Envelope`` ends with.
-    static let code: UInt8 = 0x10
+    static let code: UInt8 = 0x16
 
     package let position: Position
 

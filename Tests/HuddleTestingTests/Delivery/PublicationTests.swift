@@ -13,6 +13,41 @@ struct PublicationTests {
     }
 
     @Test(
+        "a receipt comes at once if it is awaited, and otherwise with those of the next 5 ms",
+        arguments: [true, false]
+    )
+    func delayedReceipts(isAwaited: Bool) async throws {
+        let simulation = Simulation(seed: 1)
+        let sender = try await simulation.participant("a")
+        let recipient = try await simulation.participant("b")
+        let feeds = try await recipient.run {
+            try await #require(await recipient.node.room).shared
+                .feeds(for: ChannelSelector("c", mode: .reliable)).feeds
+        }
+        let ledger = Ledger()
+        func publish(_ request: Int) async throws {
+            try await sender.run {
+                let session = try #require(await sender.node.room).shared
+                var publication = Publication([[1]], on: "c")
+                publication.isAwaited = isAwaited
+                _ = await publication.send(in: session, on: sender.node) { event in
+                    guard case .finished(let receipts) = event else { return }
+                    ledger.confirmed.withLock { $0[request] = receipts[0].count }
+                }
+            }
+        }
+        // The first message of a stream is always acknowledged at once.
+        try await publish(0)
+        await simulation.advance(by: .seconds(1))
+        try await publish(1)
+        await simulation.advance(by: .milliseconds(3))
+        #expect(ledger.confirmed.withLock { $0[1] } == (isAwaited ? 1 : nil))
+        await simulation.advance(by: .milliseconds(5))
+        #expect(ledger.confirmed.withLock { $0 } == [0: 1, 1: 1])
+        feeds.close()
+    }
+
+    @Test(
         "receipts count exactly what readers confirmed, while they come and go on a lossy link",
         arguments: 1...8 as ClosedRange<UInt64>
     )

@@ -81,7 +81,7 @@ package final class MessageFeed: Suspending, @unchecked Sendable {
 extension Session {
     /// Returns a new reader of a channel on which the daemons talk, and whose messages are never filtered.
     package func feed(onInternal channel: String) async -> MessageFeed {
-        assert(Publication.isInternal(channel.utf8))
+        assert(Publication.isInternal(channel))
         return await handle.read { MessageFeed($0.inbox.queue(Channel(channel)), mode: .reliable) }
     }
 }

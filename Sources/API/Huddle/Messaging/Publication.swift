@@ -50,6 +50,8 @@ package struct Publication: Sendable {
     package var formerMembers: [NodeID] = []
     /// Whether a receipt means that the messages were read, rather than queued for a reader.
     package var waitsUntilRead: Bool = false
+    /// If `false`, recipients may collect their receipts for a few milliseconds.
+    package var isAwaited: Bool = true
     /// If `false`, a recipient keeps the messages for a reader that comes later, and confirms at once.
     package var needsReader: Bool = true
     /// The time after which it fails for those that have not confirmed it.
@@ -60,7 +62,9 @@ package struct Publication: Sendable {
     package var (key, isLatest): (UInt64, Bool) = (0, false)
 
     /// Returns whether a channel is one on which the daemons talk to each other.
-    package static func isInternal(_ channel: some Sequence<UInt8>) -> Bool {
+    package static func isInternal(_ channel: String) -> Bool { isInternal(channel.utf8) }
+
+    static func isInternal(_ channel: some Sequence<UInt8>) -> Bool {
         channel.starts(with: "huddle.".utf8)
     }
 
@@ -80,12 +84,13 @@ package struct Publication: Sendable {
     }
 
     func message(in session: SessionID, to participants: [ParticipantID]) -> OutboundMessage {
+        let receipt: Envelope.Flags = waitsUntilRead ? .receipt : isAwaited ? .awaited : .plain
         var message: OutboundMessage = OutboundMessage(
             session: session,
             channel: Channel(channel, lane: mode.lane),
             payloads: PayloadList(payloads),
             recipients: .only(participants),
-            flags: [needsReader ? .needsReader : .plain, waitsUntilRead ? .receipt : .awaited],
+            flags: (needsReader ? Envelope.Flags.needsReader : .plain).union(receipt),
             expires: expires
         )
         message.key = key

@@ -8,11 +8,44 @@ package import MeshWire
 package final class PublicationService {
     /// The recipients of a publication at the time when it was sent.
     private struct Audience {
-        let participants: [Participant]
-        /// The outcomes for those that get nothing: the participants without a reader, and the nodes outside the
-        /// session that were chosen, or that may be in it while out of reach.
-        let outsiders: [Publication.Receipt]
+        /// The participants that get it.
+        var readers: [MeshSession.Participant] = []
+        /// The participants that are known to have no reader.
+        var skipped: [MeshSession.Participant] = []
+        /// The outcomes for the nodes outside the session that were chosen, or that may be in it while out of reach.
+        var outsiders: [Publication.Receipt] = []
         let messageCount: Int
+        let profiles: ProfileCache
+
+        func receipts(from report: SendReport) -> [Publication.Receipt] {
+            let sent: [Publication.Receipt] = readers.map { reader in
+                if let failure = report.failures.first(where: { $0.participant == reader.id }) {
+                    let isUnread: Bool = failure.reason == .unread
+                    return receipt(
+                        of: reader,
+                        isUnread ? .noSubscriber : .failed,
+                        failure.confirmed
+                    )
+                }
+                return report.delivered.contains(reader.id)
+                    ? receipt(of: reader, .received, messageCount)
+                    : receipt(of: reader, .pending, 0)
+            }
+            return sent + skipped.map { receipt(of: $0, .noSubscriber, 0) } + outsiders
+        }
+
+        private func receipt(
+            of participant: MeshSession.Participant,
+            _ outcome: Publication.Receipt.Outcome,
+            _ count: Int
+        ) -> Publication.Receipt {
+            Publication.Receipt(
+                node: participant.process.nodeID,
+                name: profiles[participant.process].profile.name,
+                outcome: outcome,
+                count: count
+            )
+        }
     }
 
     private let room: RoomContext
@@ -51,7 +84,7 @@ package final class PublicationService {
         let audience: Audience = audience(of: publication, in: context)
         let message: OutboundMessage = publication.message(
             in: session,
-            to: audience.participants.map(\.participantID).sorted()
+            to: audience.readers.map(\.id).sorted()
         )
         // The handler runs as a job of its own, so that it may call the node.
         let report: @Sendable (MessagingEvent?) -> Void = port.callback { [weak port] event in
@@ -89,51 +122,54 @@ package final class PublicationService {
 
     private func audience(of publication: Publication, in session: SessionContext) -> Audience {
         let chosen: [NodeID]? = publication.recipients
-        let all: [Participant] = session.participants
-        let uninterested: [ParticipantID] = uninterested(in: publication, session)
-        // A node that has restarted may still be listed with its former process.
-        let others: [Participant] = all.filter { participant in
-            participant.node != port.process.nodeID && chosen?.contains(participant.node) != false
-                && (participant.isPresent
-                    || !all.contains { $0.node == participant.node && $0.isPresent })
+        let all: [MeshSession.Participant] = session.state?.participants ?? []
+        let channel: Interest? = routedChannel(of: publication, in: session.id)
+        var audience: Audience = Audience(
+            messageCount: publication.payloads.count,
+            profiles: session.profiles
+        )
+        for participant in all {
+            let node: NodeID = participant.process.nodeID
+            // A node that has restarted may still be listed with its former process.
+            guard node != port.process.nodeID, chosen?.contains(node) != false,
+                participant.isPresent
+                    || !all.contains(where: { $0.process.nodeID == node && $0.isPresent })
+            else { continue }
+            if let channel, participant.isPresent, !port.mayRead(channel, at: participant.process) {
+                audience.skipped.append(participant)
+            } else {
+                audience.readers.append(participant)
+            }
         }
         let named: [NodeID] =
             chosen
             ?? unreachable(by: publication, in: session.id, present: all.count(where: \.isPresent))
-        let outsiders: [Publication.Receipt] = Set(named).sorted()
-            .filter { node in !others.contains { $0.node == node } }
-            .map { node in
-                let isPresent: Bool = members.all.contains { $0.node == node && $0.isPresent }
-                return Publication.Receipt(
-                    node: node,
-                    name: members.name(of: node),
-                    outcome: isPresent ? .noSubscriber : .failed,
-                    count: 0
-                )
-            }
-        let skipped: [Publication.Receipt] = others.filter {
-            uninterested.contains($0.participantID)
+        let outsiders: [NodeID] = named.filter { node in
+            node == port.process.nodeID || !all.contains { $0.process.nodeID == node }
         }
-        .map { Publication.Receipt(node: $0.node, name: $0.name, outcome: .noSubscriber, count: 0) }
-        return Audience(
-            participants: others.filter { !uninterested.contains($0.participantID) },
-            outsiders: skipped + outsiders,
-            messageCount: publication.payloads.count
+        if !outsiders.isEmpty {
+            audience.outsiders = Set(outsiders).sorted().map(outcome(outside:))
+        }
+        return audience
+    }
+
+    private func outcome(outside node: NodeID) -> Publication.Receipt {
+        let isPresent: Bool = members.all.contains { $0.node == node && $0.isPresent }
+        return Publication.Receipt(
+            node: node,
+            name: members.name(of: node),
+            outcome: isPresent ? .noSubscriber : .failed,
+            count: 0
         )
     }
 
-    /// Returns the participants in the view that are known not to read the channel.
-    private func uninterested(
-        in publication: Publication,
-        _ session: SessionContext
-    ) -> [ParticipantID] {
-        guard publication.needsReader,
-            !Publication.isInternal(publication.channel.utf8)
-        else { return [] }
+    /// Returns the channel if the publication is only for its readers, and asks for those if that is due.
+    private func routedChannel(of publication: Publication, in session: SessionID) -> Interest? {
+        guard publication.needsReader, !Publication.isInternal(publication.channel) else {
+            return nil
+        }
         if port.isInterestRefreshDue { port.handle(.interest(.refresh(port.takeRequest()))) }
-        let channel: Interest = Interest(session: session.id, name: publication.channel.utf8)
-        return (session.state?.participants ?? [])
-            .filter { $0.isPresent && !port.mayRead(channel, at: $0.process) }.map(\.id)
+        return Interest(session: session, name: publication.channel.utf8)
     }
 
     /// Returns the members that a broadcast must name although they may not be participants.
@@ -142,12 +178,15 @@ package final class PublicationService {
         in session: SessionID,
         present: Int
     ) -> [NodeID] {
+        // Every member belongs in the shared session, so one that is not there yet is named too.
+        let isIncomplete: Bool = session == .shared && present < room.view?.members.count ?? 0
+        guard isIncomplete || !publication.formerMembers.isEmpty || !members.areAllPresent else {
+            return []
+        }
         let all: [Member] = members.all
         let gone: [NodeID] = publication.formerMembers.filter { id in
             !all.contains { $0.node == id }
         }
-        // Every member belongs in the shared session, so one that is not there yet is named too.
-        let isIncomplete: Bool = session == .shared && present < room.view?.members.count ?? 0
         let missing: [Member] = all.filter { member in
             !member.isLocal
                 && (isIncomplete && member.isPresent
@@ -164,7 +203,7 @@ package final class PublicationService {
         switch event {
         case .accepted: return .accepted
         case .continued(let request):
-            return port.report(of: request).map { .answered(receipts($0, for: audience)) }
+            return port.report(of: request).map { .answered(audience.receipts(from: $0)) }
         case .finished(_, let report):
             for case .tooLarge(let size, let limit)? in [report.refusal]
                 + report.failures.map(\.reason)
@@ -172,32 +211,9 @@ package final class PublicationService {
                 return .refused(.tooLarge(size: size, limit: limit))
             }
             return report.refusal == nil
-                ? .finished(receipts(report, for: audience)) : .refused(.sessionInvalidated)
+                ? .finished(audience.receipts(from: report)) : .refused(.sessionInvalidated)
         case nil: return .refused(.sessionInvalidated)
         default: return nil
         }
-    }
-
-    private static func receipts(
-        _ report: SendReport,
-        for audience: Audience
-    ) -> [Publication.Receipt] {
-        let receipts: [Publication.Receipt] = audience.participants.map { participant in
-            let id: ParticipantID = participant.participantID
-            let failure: SendReport.Failure? = report.failures.first { $0.participant == id }
-            let outcome: Publication.Receipt.Outcome =
-                if let failure {
-                    failure.reason == .unread ? .noSubscriber : .failed
-                } else {
-                    report.delivered.contains(id) ? .received : .pending
-                }
-            return Publication.Receipt(
-                node: participant.node,
-                name: participant.name,
-                outcome: outcome,
-                count: failure?.confirmed ?? (outcome == .received ? audience.messageCount : 0)
-            )
-        }
-        return receipts + audience.outsiders
     }
 }

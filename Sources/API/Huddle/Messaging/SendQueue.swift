@@ -78,7 +78,7 @@ final class SendQueue: Sendable {
         /// Where the failures of each of those go.
         var sinks: [FailureSink] = []
         /// What was posted in the sessions that a restarted node has opened, but not joined yet.
-        var held: [SendKey: [Submission]] = [:]
+        var held: [SendKey: HeldPosts] = [:]
         var advance: Int = 0
         /// Whether a send has bypassed the queue since the node last emptied it.
         var wasBypassed: Bool = false
@@ -88,6 +88,11 @@ final class SendQueue: Sendable {
         func sink(of session: SendKey) -> FailureSink? {
             open.firstIndex(of: session).map { sinks[$0] }
         }
+    }
+
+    private struct HeldPosts {
+        let failures: FailureSink
+        var submissions: [Submission] = []
     }
 
     private struct PostedChannel: Hashable {
@@ -237,7 +242,7 @@ final class SendQueue: Sendable {
             if isOpen {
                 state.queued.submissions.append(submission)
             } else {
-                state.held[session]?.append(submission)
+                state.held[session]?.submissions.append(submission)
             }
             return isOpen
         }
@@ -259,10 +264,10 @@ final class SendQueue: Sendable {
     func isOpen(_ session: SendKey) -> Bool { state.withLock { $0.open.contains(session) } }
 
     /// Keeps what is posted in a session until it opens.
-    func hold(_ session: SendKey) {
+    func hold(_ session: SendKey, failures: FailureSink) {
         state.withLock { state in
             if !state.open.contains(session), state.held[session] == nil {
-                state.held[session] = []
+                state.held[session] = HeldPosts(failures: failures)
             }
         }
     }
@@ -272,7 +277,7 @@ final class SendQueue: Sendable {
             guard !state.open.contains(session) else { return false }
             state.open.append(session)
             state.sinks.append(failures)
-            let held: [Submission] = state.held.removeValue(forKey: session) ?? []
+            let held: [Submission] = state.held.removeValue(forKey: session)?.submissions ?? []
             for var submission in held {
                 submission.failures = failures
                 state.queued.submissions.append(submission)
@@ -282,18 +287,24 @@ final class SendQueue: Sendable {
         if hasReleased { loop.wake() }
     }
 
-    /// Rejects further sends in one session, or in all.
+    /// Rejects further sends in one session, or in all, and fails the posts that still wait for a join.
     func close(_ session: SessionID? = nil) {
+        var dropped: [HeldPosts] = []
         state.withLock { state in
             for index in state.open.indices.reversed()
             where session == nil || state.open[index].session == session {
                 state.open.remove(at: index)
                 state.sinks.remove(at: index)
             }
-            for key in state.held.keys where session == nil || key.session == session {
+            for (key, posts) in state.held where session == nil || key.session == session {
+                dropped.append(posts)
                 state.held[key] = nil
                 state.reservations = state.reservations.filter { $0.key.session != key }
             }
+        }
+        for posts in dropped where !posts.submissions.isEmpty {
+            let count: Int = posts.submissions.reduce(0) { $0 + $1.message.payloads.count }
+            posts.failures.log.record(SendReport(refusal: .notActive), messages: count)
         }
     }
 

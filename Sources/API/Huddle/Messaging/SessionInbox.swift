@@ -93,7 +93,7 @@ final class SessionInbox {
     private func announce(_ interest: DeclaredInterest, _ selector: ChannelSelector) async -> Bool {
         // Nothing is published on a name that is too long, and the daemons' own channels are never filtered.
         guard !session.isOver, selector.name.utf8.count <= Channel.nameLimit,
-            !Publication.isInternal(selector.name.utf8)
+            !Publication.isInternal(selector.name)
         else { return true }
         let wanted: Interest = Interest(
             session: session.id,
@@ -152,6 +152,12 @@ final class SessionInbox {
 
     /// Makes the next messages describe their senders again.
     func forgetSenders() { routes = [:] }
+
+    /// Lets the application post before this node is a participant.
+    func holdSends() {
+        guard !session.port.isStopping, let failureSink else { return }
+        session.port.sends.hold(session.sendKey, failures: failureSink)
+    }
 
     /// Lets the application send, now that this node is a participant.
     func openSends() {

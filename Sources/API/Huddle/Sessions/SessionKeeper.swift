@@ -53,7 +53,7 @@ package final class SessionKeeper {
         if let stored = room.state?.session(id),
             stored.lifetime == .stored || stored.values.count > 0
         {
-            port.sends.hold(hubs[id].context.sendKey)
+            hubs[id].inbox.holdSends()
             joinLater(name)
             return id
         }
@@ -233,7 +233,7 @@ package final class SessionKeeper {
     func joinShared() {
         guard room.isMember, !hasJoinedShared, room.joins[.shared] == nil else { return }
         let view: ViewSummary? = room.view
-        if port.isRecovering { port.sends.hold(hubs[.shared].context.sendKey) }
+        if port.isRecovering { hubs[.shared].inbox.holdSends() }
         room.joins[.shared] = port.spawn { _ in await self.joinShared(in: view) }
     }
 

@@ -35,9 +35,7 @@ package struct MemberList {
         }
         let members: [Member] = listed.map { member in
             let process: ProcessID = member.process
-            // A recovered state still lists the processes from before the restart.
-            let isLocal: Bool =
-                port.isRecovering ? process.nodeID == port.process.nodeID : process == port.process
+            let isLocal: Bool = isLocal(process)
             let isPresent: Bool = isPresent(member, isLocal: isLocal)
             let isTemporary: Bool = process.kind == .temporary
             return Member(
@@ -53,6 +51,11 @@ package struct MemberList {
             )
         }
         return members.sorted { ($0.name, $0.node) < ($1.name, $1.node) }
+    }
+
+    /// Whether no member is away, which is much quicker to find out than ``all``.
+    var areAllPresent: Bool {
+        port.room?.members.allSatisfy { isPresent($0, isLocal: isLocal($0.process)) } ?? true
     }
 
     /// The permanent keys that may connect, whether or not ``all`` lists them.
@@ -129,6 +132,11 @@ package struct MemberList {
         {
             await port.sleep(for: .milliseconds(5))
         }
+    }
+
+    /// A recovered state still lists the processes from before the restart.
+    private func isLocal(_ process: ProcessID) -> Bool {
+        port.isRecovering ? process.nodeID == port.process.nodeID : process == port.process
     }
 
     /// A node that is recovering or unable to write installs no view, so its state does not show who has gone.

@@ -40,7 +40,7 @@ actor ChannelDirectory: LoopActor {
     }
 
     func count(_ publication: Publication, in session: SessionID) {
-        guard !Publication.isInternal(publication.channel.utf8) else {
+        guard !Publication.isInternal(publication.channel) else {
             return
         }
         meter.count(

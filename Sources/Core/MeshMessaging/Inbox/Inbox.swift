@@ -17,6 +17,8 @@ final class Inbox {
     private(set) var deadline: Instant?
 
     private static let acknowledgmentDelay: Duration = .milliseconds(20)
+    /// Shorter, because a sender may begin to wait for a receipt after all.
+    private static let receiptDelay: Duration = .milliseconds(5)
 
     init(_ context: Context) { self.context = context }
 
@@ -82,8 +84,10 @@ final class Inbox {
                 release.sequence,
                 credit: release.readCount
             )
+            let delay: Duration = release.mayDelayReceipt ? Self.receiptDelay : .zero
+            deadline = earliest(deadline, context.now + delay)
         }
-        schedule(stream, isUrgent: release.sendsReceipt || stream.owesCredit)
+        schedule(stream, isUrgent: stream.owesCredit)
         if stream.isFinished { streams.remove(at: index) }
         return stream.header
     }

@@ -95,7 +95,7 @@ package final class ReadQueue {
         let topic: Topic = topic(needsReader ? 0 : batch.envelope.topic)
         if needsReader {
             let hasReader: Bool = topic.takesPublications
-            if isReliable, !hasReader || batch.envelope.flags.contains(.awaited) {
+            if isReliable, !hasReader || !batch.envelope.flags.contains(.receipt) {
                 report.append(Release(arrivalOf: batch, hasReader: hasReader))
             }
             guard hasReader else { return }

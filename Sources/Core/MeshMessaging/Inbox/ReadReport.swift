@@ -42,6 +42,8 @@ struct Release: Sendable {
     private(set) var sequence: UInt64
     private(set) var cost: Int
     private(set) var sendsReceipt: Bool
+    /// Whether the receipt may wait for later ones, because the sender does not.
+    private(set) var mayDelayReceipt: Bool = false
     /// The messages that were read of a last batch that was not read to its end.
     private(set) var readCount: Int
 
@@ -57,6 +59,7 @@ struct Release: Sendable {
     init(arrivalOf batch: MessageBatch, hasReader: Bool) {
         self.init(batch, isRead: hasReader)
         (cost, sendsReceipt) = (hasReader ? 0 : cost, true)
+        mayDelayReceipt = hasReader && !batch.envelope.flags.contains(.awaited)
     }
 
     /// Whether it only reports that a batch is queued for a reader.
