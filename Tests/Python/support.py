@@ -4,6 +4,7 @@ import json
 import os
 import re
 import socket
+import struct
 import subprocess
 import sys
 from contextlib import contextmanager
@@ -72,6 +73,11 @@ def start_subscriber(node, *words, stdout=subprocess.PIPE):
 def resident_megabytes(node):
     status = Path(f"/proc/{node.status()['node']['pid']}/status").read_text()
     return int(re.search(r"VmRSS:\s*(\d+)", status)[1]) / 1000
+
+
+def batch(*payloads):
+    """Returns messages in the binary form of the control socket."""
+    return struct.pack(f"<{1 + len(payloads)}I", len(payloads), *map(len, payloads)) + b"".join(payloads)
 
 
 class RawClient:

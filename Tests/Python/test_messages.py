@@ -12,7 +12,7 @@ import pytest
 import huddle
 from huddle.core.exchange import Settings
 from huddle.core.model import Source
-from support import RawClient, resident_megabytes
+from support import RawClient, batch, resident_megabytes
 
 
 def test_payloads_arrive_whole_in_order_and_with_their_sender(mesh):
@@ -81,7 +81,7 @@ def test_processed_means_that_the_program_is_done_with_it(mesh):
 
 @pytest.mark.parametrize("timeout", [0, 0.05])
 def test_a_reader_that_finds_nothing_has_confirmed_all_before(timeout):
-    event = b'{"event":"message","subscription":1,"from":"a","fingerprint":"f","length":1}\nx\n'
+    event = b'{"event":"batch","subscription":1,"from":"a","fingerprint":"f"}\n' + batch(b"x")
     pool = ThreadPoolExecutor()
     with TemporaryDirectory() as folder, socket.socket(socket.AF_UNIX) as server, pool:
         server.bind(f"{folder}/s")

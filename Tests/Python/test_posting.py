@@ -208,3 +208,34 @@ signal.setitimer(signal.ITIMER_REAL, 0.2)
     with python(ada, code + flush) as program:
         errors = program.communicate(timeout=60)[1]
         assert program.returncode == -signal.SIGINT and b"may be lost" in errors
+
+
+@pytest.mark.parametrize("outcome", ["returns", "is left behind"])
+def test_flush_waits_for_a_silent_subscriber_although_another_has_the_posts(mesh, outcome):
+    ada, bob, cy = mesh.start("ada", "bob", "cy")
+    with bob.subscribe("c") as near, cy.subscribe("c") as far:
+        cy.pause()
+        ada.post("c", "reading")
+        ada.publish("c", "a later publication need not wait")
+        assert near.receive(60).text == "reading"
+        with pytest.raises(huddle.Timeout, match="out of reach"):
+            ada.flush(0.2)
+        if outcome == "returns":
+            cy.resume()
+            ada.flush(60)
+            assert far.receive(60).text == "reading"
+        else:
+            ada.request("down")
+            with pytest.raises(huddle.HuddleError):
+                ada.flush(60)
+            cy.resume()
+
+
+def test_a_name_that_is_not_unicode_costs_no_other_post(mesh):
+    ada, bob = mesh.start("ada", "bob")
+    with bob.subscribe("c") as inbox:
+        with pytest.raises(huddle.HuddleError, match="not valid Unicode"):
+            ada.post("c\udcff", "never")
+        ada.post("c", "valid")
+        ada.flush(60)
+        assert inbox.receive(60).text == "valid"

@@ -2,17 +2,10 @@ import Huddle
 import HuddleClient
 import MeshNet
 
-/// One client of the control socket: it frames the requests, and buffers the output.
+/// One client of the control socket: it submits the requests, and buffers the output.
 ///
 /// It is confined to its server.
 final class ControlConnection {
-    /// A request with the payloads that followed it.
-    private struct Frame {
-        let line: [UInt8]
-        let json: JSON
-        var payloads: [[UInt8]] = []
-    }
-
     /// Whether its requests wait in the socket, because it has sent too much.
     var isPaused: Bool = false { didSet { updateInterest() } }
     /// Whether the client has closed, or the connection cannot go on.
@@ -23,11 +16,9 @@ final class ControlConnection {
     private let socket: UnixConnection
     private let registration: LoopRegistration
     private let loop: EventLoop
-    private var input: FrameBuffer = FrameBuffer()
-    /// A request that waits for its payloads, and their sizes.
-    private var incomplete: (frame: Frame, lengths: ArraySlice<Int>)?
+    private var reader: RequestReader = RequestReader()
     private var interest: (reads: Bool, writes: Bool) = (true, false)
-    private var encoder: LineEncoder = LineEncoder()
+    private var encoder: MessageEncoder = MessageEncoder()
     private var output: OutputQueue = OutputQueue()
     /// Whether another thread is encoding the next output.
     private var isEncoding: Bool = false
@@ -55,63 +46,23 @@ final class ControlConnection {
 
     /// Reads what has arrived, and submits the complete requests for which `refusal` returns `nil`.
     func receive(expectsEnd: Bool, refusal: (ClientRequest) -> ControlFailure?) {
-        let (bytes, isClosed): ([UInt8], Bool) = socket.receiveBytes(expectsEnd: expectsEnd)
-        input.append(bytes)
-        (isOver, hasHungUp) = (isOver || isClosed, hasHungUp || isClosed)
-        while let frame = nextFrame() {
-            do throws(ControlFailure) {
-                let request: ClientRequest = try RequestTable.decode(
-                    frame.json,
-                    line: frame.line,
-                    payloads: frame.payloads
-                )
-                if let failure = refusal(request) { throw failure }
-                client.assumeIsolated { $0.submit(request) }
+        if !reader.receive(from: socket, expectsEnd: expectsEnd) {
+            hasHungUp = true
+            isOver = true
+        }
+        while true {
+            do {
+                guard let request = try reader.next() else { break }
+                if let failure = refusal(request) {
+                    write(LineEncoder.failure(failure, id: request.tag.id))
+                } else {
+                    client.assumeIsolated { $0.submit(request) }
+                }
             } catch {
-                write(LineEncoder.failure(error, id: frame.json["id"]))
+                write(LineEncoder.failure(error.failure, id: error.id))
             }
         }
-    }
-
-    /// Returns the next complete request, and answers the lines that are none.
-    private func nextFrame() -> Frame? {
-        while incomplete == nil {
-            guard let line = input.popLine() else {
-                isOver = isOver || input.count > UnixConnection.lineBytes
-                return nil
-            }
-            if !line.isEmpty { begin(line) }
-        }
-        while let length = incomplete?.lengths.first {
-            guard let payload = input.pop(length) else { return nil }
-            incomplete?.frame.payloads.append(payload)
-            incomplete?.lengths.removeFirst()
-        }
-        return incomplete.take()?.frame
-    }
-
-    private func begin(_ line: [UInt8]) {
-        guard line.count < ControlMessage.lineBytesMaximum, let json = try? JSON(parsing: line)
-        else {
-            let message: String = "each request must be one JSON object on one line"
-            write(LineEncoder.failure(ControlFailure("protocol", message, exit: 2)))
-            if String(decoding: line, as: UTF8.self).contains(#""length"#) { discardInput() }
-            return
-        }
-        do {
-            incomplete = (
-                Frame(line: line, json: json), try RequestTable.payloadLengths(in: json)[...]
-            )
-        } catch {
-            write(LineEncoder.failure(error, id: json["id"]))
-            discardInput()
-        }
-    }
-
-    /// Ends a connection on which a payload of unknown size may follow, and would pass for requests.
-    private func discardInput() {
-        (input, isOver) = (FrameBuffer(), true)
-        incomplete = (Frame(line: [], json: .null), [.max / 2])
+        if reader.isBroken { isOver = true }
     }
 
     // MARK: Output
@@ -123,6 +74,8 @@ final class ControlConnection {
         switch item {
         case .response(let tag, let written as WrittenValue):
             write(LineEncoder.response(written, to: tag))
+        case .response(let tag, let receipt as PublishReceipt):
+            write(LineEncoder.response(receipt, to: tag))
         case .response(let tag, let values as StoredValues):
             write(bulk: LineEncoder.listing(values, to: tag))
         case .response(let tag, let export as ExportedValues):
@@ -133,6 +86,10 @@ final class ControlConnection {
         case .reply(let tag, let message): write(encoder.reply(message, to: tag), isBulk: true)
         case .failure(let tag, let failure): write(LineEncoder.failure(failure, id: tag.id))
         case .event(let kind, let body): write(LineEncoder.event(kind, body))
+        case .posted(let count, let pending, let queued):
+            write(LineEncoder.posted(count: count, pending: pending, queued: queued))
+        case .messages(let messages, let heading) where heading.isBatched:
+            write(bulk: encoder.batches(of: messages, heading: heading))
         case .messages(let messages, let heading):
             write(OutputPiece(encoder.events(for: messages, heading: heading)), isBulk: true)
         }

@@ -4,10 +4,7 @@ import MeshCrypto
 import MeshWire
 
 /// Writes a daemon's output for one connection: the tag first, the body sorted by key, and `id` last.
-struct LineEncoder {
-    /// The members of a `message` event that name its sender, for each recent one.
-    private var senders: [ParticipantID: (name: String, bytes: [UInt8])] = [:]
-
+enum LineEncoder {
     /// Spares the most frequent response the cost of `JSONEncoder`.
     static func response(_ written: WrittenValue, to tag: RequestTag) -> OutputPiece {
         let members: JSON = .record([
@@ -17,6 +14,13 @@ struct LineEncoder {
         var bytes: [UInt8] = members.encoded
         bytes.removeLast()
         return OutputPiece(bytes + end(id: tag.id))
+    }
+
+    static func response(_ receipt: PublishReceipt, to tag: RequestTag) -> OutputPiece {
+        OutputPiece(
+            Array(#"{"ok":true,"recipients":"#.utf8) + receipt.recipientsJSON.encoded
+                + end(id: tag.id)
+        )
     }
 
     static func response(_ body: ClientOutput.Body?, to tag: RequestTag) -> OutputPiece {
@@ -73,53 +77,13 @@ struct LineEncoder {
         }
     }
 
-    /// Returns the response to a call, followed by its payload and a newline.
-    mutating func reply(_ message: Message, to tag: RequestTag) -> OutputPiece {
-        var bytes: [UInt8] = Array(#"{"ok":true,"#.utf8) + members(naming: message.sender)
-        bytes += String(message.payload.count).utf8
-        bytes += Self.end(id: tag.id)
-        bytes += message.payload
-        bytes.append(UInt8(ascii: "\n"))
-        return OutputPiece(bytes)
-    }
-
-    /// Returns `message` events, each followed by its payload and a newline.
-    mutating func events(for messages: [Message], heading: MessageHeading) -> [UInt8] {
-        let head: String =
-            #"{"event":"message","subscription":\#(heading.subscription),"#
-            + (heading.isAwaited ? #""isAwaited":true,"# : "")
-        var bytes: [UInt8] = []
-        var last: (sender: ParticipantID, channel: String?, prefix: [UInt8])?
-        for message in messages {
-            let channel: String? = heading.namesChannel ? message.channel : nil
-            if last?.sender != message.from || last?.channel != channel {
-                let named: String =
-                    channel.map { head + #""channel":\#(JSON.string($0)),"# } ?? head
-                last = (message.from, channel, Array(named.utf8) + members(naming: message.sender))
-            }
-            bytes += last?.prefix ?? []
-            bytes += String(message.payload.count).utf8
-            if message.call != 0 { bytes += #","call":\#(message.call)"#.utf8 }
-            bytes += "}\n".utf8
-            bytes += message.payload
-            bytes.append(UInt8(ascii: "\n"))
-        }
-        return bytes
-    }
-
-    private mutating func members(naming sender: Participant) -> [UInt8] {
-        if let known = senders[sender.participantID], known.name == sender.name {
-            return known.bytes
-        }
-        let members: JSON = [
-            "from": .string(sender.name.isEmpty ? sender.node.shortFingerprint : sender.name),
-            "fingerprint": .string(sender.node.fingerprint),
-        ]
-        let bytes: [UInt8] =
-            Array(members.description.utf8.dropFirst().dropLast()) + #","length":"#.utf8
-        if senders.count >= Limits.members { senders = [:] }
-        senders[sender.participantID] = (sender.name, bytes)
-        return bytes
+    static func posted(count: Int, pending: [Int], queued: Int) -> OutputPiece {
+        let event: JSON = .record([
+            "event": .string(EventKind.posted.rawValue), "count": .count(count),
+            "pending": .array(pending.map { .count($0) }),
+            "queued": .count(queued),
+        ])
+        return OutputPiece(event.encoded + "\n".utf8)
     }
 
     private static func piece(
@@ -147,7 +111,7 @@ struct LineEncoder {
         )
     }
 
-    private static func end(id: JSON? = .none) -> [UInt8] {
+    static func end(id: JSON? = .none) -> [UInt8] {
         Array(((id.map { #","id":"# + $0.description } ?? "") + "}\n").utf8)
     }
 }

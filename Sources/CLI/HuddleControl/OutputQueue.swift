@@ -37,6 +37,8 @@ struct OutputQueue {
     /// The limit for lists and payloads, of which a client may have asked for several large ones at once.
     private static let bulkLimit: Int = 64 << 20
     private static let lineLimit: Int = 4 << 20
+    /// A piece of this size is written by itself, rather than copied behind others.
+    static let largePieceBytes: Int = 64 << 10
     private static let batchBytes: Int = 128 << 10
 
     private var entries: Queue<(piece: OutputPiece, isBulk: Bool)> = Queue()
@@ -60,9 +62,13 @@ struct OutputQueue {
         guard !isEmpty, !hasOverflowed else { return nil }
         var batch: Batch = Batch()
         let goal: Int = entries.byteCount - Self.batchBytes
-        while entries.byteCount > goal, let (piece, isBulk) = entries.popFirst() {
+        while entries.byteCount > goal, let (piece, isBulk) = entries.first {
+            let isLarge: Bool = piece.isEncoded && piece.byteCount >= Self.largePieceBytes
+            if isLarge, !batch.pieces.isEmpty { break }
+            entries.popFirst()
             batch.pieces.append(piece)
             if isBulk { bulkBytes -= piece.byteCount }
+            if isLarge { break }
         }
         assert(bulkBytes >= 0)
         return batch

@@ -39,6 +39,17 @@ extension RequestFields {
         return request
     }
 
+    mutating func post(_ payloads: [[UInt8]]) -> MessageRequest.Publish {
+        var request: MessageRequest.Publish = .init(Publication(payloads, on: channel()))
+        request.isPost = true
+        request.to = recipients()
+        request.session = text("session") ?? "room"
+        request.publication.mode = lane() ?? .reliable
+        request.publication.isAwaited = flag("awaited") == true
+        request.confirmation = request.publication.mode == .unreliable ? .accepted : .delivered
+        return request
+    }
+
     mutating func call(_ payloads: [[UInt8]]) -> MessageRequest.Publish {
         var request: MessageRequest.Publish = .init(Publication(single(payloads), on: channel()))
         request.to = recipients()
@@ -59,7 +70,7 @@ extension RequestFields {
 
     mutating func source() -> MessageRequest.Source {
         let limit: Int = MessageRequest.Source.newestLimit
-        return MessageRequest.Source(
+        var source: MessageRequest.Source = MessageRequest.Source(
             session: text("session") ?? "room",
             selector: ChannelSelector(channel(), isPrefix: flag("prefix") == true, mode: lane()),
             acknowledges: flag("acknowledge") == true,
@@ -68,6 +79,8 @@ extension RequestFields {
                 $0.whole.flatMap { (1...Int64(limit)).contains($0) ? Int($0) : nil }
             }
         )
+        source.isBatched = flag("batch") == true
+        return source
     }
 
     private mutating func content(_ payloads: [[UInt8]]) -> [[UInt8]] {
@@ -95,7 +108,7 @@ extension RequestFields {
     mutating func channel() -> String {
         let name: String = required("channel")
         let limit: Int = Publication.channelLimit
-        if name.utf8.count > limit || Publication.isInternal(name.utf8) {
+        if name.utf8.count > limit || Publication.isInternal(name) {
             let message: String =
                 "a channel's name has at most \(limit) bytes, and does not begin with 'huddle.'"
             fail(ControlFailure("badChannel", message, exit: 2))

@@ -5,7 +5,7 @@ import HuddleMeasurement
 /// The operations of the control socket, and the fields of each.
 package enum RequestTable {
     /// The most messages in one request.
-    private static let batchLimit: Int = 4096
+    static let batchLimit: Int = 4096
 
     /// Decodes a request from its line, the parsed form of that, and the payloads that followed it.
     package static func decode(
@@ -28,9 +28,18 @@ package enum RequestTable {
                 .startActivity(activity: activity, title: title, payload: strict["payload"])
             )
         }
-        return ClientRequest(
+        return request(body, id: json["id"], line: line, payloads: payloads)
+    }
+
+    static func request(
+        _ body: ClientRequest.Body,
+        id: JSON?,
+        line: [UInt8],
+        payloads: [[UInt8]]
+    ) -> ClientRequest {
+        ClientRequest(
             body,
-            tag: RequestTag(id: json["id"]),
+            tag: RequestTag(id: id),
             byteCount: payloads.reduce(line.count) { $0 + $1.count + 64 }
         )
     }
@@ -46,18 +55,23 @@ package enum RequestTable {
                 "'length' must be a number of bytes, or an array of up to \(batchLimit) of them"
             )
         }
+        try checkTotal(of: lengths)
+        return lengths
+    }
+
+    static func checkTotal(of lengths: [Int]) throws(ControlFailure) {
         let limit: Int = Publication.byteLimit
         guard lengths.reduce(0, { $0 + min($1, limit + 1) }) <= limit else {
             let message: String = "a request may carry at most \(limit) bytes of messages"
             throw ControlFailure("tooLarge", message, exit: 2)
         }
-        return lengths
     }
 
     /// Reads every field of an operation; returns `nil` if there is no such operation.
     static func read(_ fields: inout RequestFields, payloads: [[UInt8]]) -> ClientRequest.Body? {
         switch fields.operation {
         case "messages.publish": return .message(.publish(fields.publish(payloads)))
+        case "messages.post": return .message(.publish(fields.post(payloads)))
         case "messages.call": return .message(.publish(fields.call(payloads)))
         case "messages.reply": return .message(.publish(fields.reply(payloads)))
         case "messages.subscribe": return .message(.subscription(.open(fields.source())))

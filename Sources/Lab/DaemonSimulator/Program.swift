@@ -89,6 +89,7 @@ final class Program {
                 let json: JSON = JSON(encoding: body)
                 ledger.note("\(name) ← \(kind) \(json)")
                 onEvent(kind.rawValue, json)
+            case .posted: preconditionFailure("simulated programs publish, and never post")
             case .messages(let messages, _): messages.forEach(onMessage)
             }
         }

@@ -136,7 +136,11 @@ uint64_t linux_heap_bytes(void) {
 
 void linux_trim_heap(void) { malloc_trim(0); }
 
-void linux_map_above(int byte_count) { mallopt(M_MMAP_THRESHOLD, byte_count); }
+void linux_map_above(int byte_count) {
+    mallopt(M_MMAP_THRESHOLD, byte_count);
+    // The same proportion as when glibc chooses both.
+    mallopt(M_TRIM_THRESHOLD, 2 * byte_count);
+}
 
 // MARK: epoll, eventfd, timerfd
 

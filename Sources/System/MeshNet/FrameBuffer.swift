@@ -1,9 +1,16 @@
+import MeshWire
+
 /// Cuts a byte stream into lines and into blocks of a known length.
 package struct FrameBuffer: Sendable {
     private var bytes: [UInt8] = []
     private var start: Int = 0
     /// No byte between `start` and this position is a newline.
     private var searched: Int = 0
+    /// The size of the block that the last `pop` found incomplete.
+    private var awaited: Int = 0
+
+    /// From this size on, a block is read into an array of its own, which `pop` need not copy.
+    private static let largeBlock: Int = 64 << 10
 
     package init() {}
 
@@ -14,8 +21,17 @@ package struct FrameBuffer: Sendable {
     package func peek(upTo limit: Int) -> [UInt8] { Array(bytes[start...].prefix(limit)) }
 
     package mutating func append(_ more: [UInt8]) {
-        if start > 0 { (bytes, searched, start) = (Array(bytes[start...]), searched - start, 0) }
+        compact()
         bytes += more
+    }
+
+    /// The bytes that are missing of a large block.
+    var missing: Int? { awaited >= Self.largeBlock && awaited > count ? awaited - count : nil }
+
+    /// Appends up to `limit` bytes from a descriptor; returns their number, or a negated `errno`.
+    mutating func read(from descriptor: Int32, limit: Int) -> Int {
+        compact()
+        return readBytes(descriptor, limit: limit, appendingTo: &bytes)
     }
 
     /// Removes the next line and returns it without its newline, if it is complete.
@@ -29,11 +45,25 @@ package struct FrameBuffer: Sendable {
 
     /// Removes and returns `length` bytes, and drops `skipped` more, if all of them have arrived.
     package mutating func pop(_ length: Int, skipping skipped: Int = 0) -> [UInt8]? {
-        guard count >= length + skipped else { return nil }
+        guard count >= length + skipped else {
+            awaited = length + skipped
+            return nil
+        }
+        if length >= Self.largeBlock, length == bytes.count {
+            return exchange(&self, with: FrameBuffer()).bytes
+        }
         let block: [UInt8] = Array(bytes[start..<start + length])
         start += length + skipped
         searched = max(searched, start)
+        awaited = 0
         if start == bytes.count { self = FrameBuffer() }
         return block
+    }
+
+    private mutating func compact() {
+        guard start > 0 else { return }
+        bytes = Array(bytes[start...])
+        searched -= start
+        start = 0
     }
 }

@@ -157,11 +157,12 @@ package func interfaceExists(_ name: String) -> Bool { unsafe if_nametoindex(nam
 /// a negated `errno`.
 func readBytes(_ descriptor: Int32, limit: Int, appendingTo bytes: inout [UInt8]) -> Int {
     var result: Int64 = 0
-    let chunk = unsafe [UInt8](unsafeUninitializedCapacity: limit) { buffer, used in
-        result = unsafe linux_read(descriptor, buffer.baseAddress, Int64(limit))
-        used = max(0, Int(result))
+    bytes.append(addingCapacity: limit) { output in
+        unsafe output.withUnsafeMutableBufferPointer { buffer, used in
+            result = unsafe linux_read(descriptor, buffer.baseAddress, Int64(limit))
+            used = max(0, Int(result))
+        }
     }
-    bytes.append(contentsOf: chunk)
     return Int(result)
 }
 

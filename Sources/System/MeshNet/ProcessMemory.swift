@@ -11,6 +11,7 @@ package enum ProcessMemory {
     /// Keeps pieces of so many bytes or more out of the heap for good, each in a mapping of its own.
     ///
     /// Else glibc raises that size whenever a mapped piece is freed, and later ones leave holes in the heap.
+    /// The heap keeps up to twice that size of free memory at its end.
     package static func mapPieces(above byteCount: Int) {
         linux_map_above(Int32(clamping: byteCount))
     }

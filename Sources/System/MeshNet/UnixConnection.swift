@@ -27,6 +27,10 @@ package final class UnixConnection {
     /// The bytes in `output` that do not count against ``waitingBytes``.
     private var exemptBytes: Int = 0
     private var isBroken = false
+    /// Whether the kernel's buffer has been enlarged, which spares large writes many turns.
+    private var isWide: Bool = false
+    private static let wideningBytes: Int = 192_000
+    private static let wideBufferBytes: Int = 1 << 20
 
     /// `false` if a listener has let the other end in only as a member of its group.
     package let isOwner: Bool
@@ -83,18 +87,26 @@ package final class UnixConnection {
     /// Reads what waits as it comes, up to 257 KiB, for a caller that cuts the lines itself.
     ///
     /// Nobody uses both ways of reading on one connection. `isClosed` also if the connection broke.
-    /// Unless the caller `expectsEnd`, an end that follows the bytes may be left for the next call.
-    package func receiveBytes(expectsEnd: Bool = true) -> (bytes: [UInt8], isClosed: Bool) {
-        var bytes: [UInt8] = []
+    package func receiveBytes() -> (bytes: [UInt8], isClosed: Bool) {
+        var input: FrameBuffer = FrameBuffer()
+        let isOpen: Bool = receive(into: &input, expectsEnd: true)
+        return (input.pop(input.count) ?? [], !isOpen)
+    }
+
+    /// The same into a buffer; returns `false` if the connection is over.
+    ///
+    /// Unless the caller `expectsEnd`, it stops early, and leaves the rest and the end for the next call.
+    package func receive(into input: inout FrameBuffer, expectsEnd: Bool) -> Bool {
         for round in 0..<5 {
             // Most requests are short, and a large buffer is slow to allocate.
-            let limit: Int = round == 0 ? 960 : 64 << 10
-            let count = readBytes(socket.number, limit: limit, appendingTo: &bytes)
+            let missing: Int? = input.missing
+            let limit: Int = missing ?? (round == 0 ? 960 : 64 << 10)
+            let count: Int = input.read(from: socket.number, limit: limit)
             if -count == Int(SystemError.Code.again) { break }
-            guard count > 0 else { return (bytes, true) }
-            if count < limit, !expectsEnd { break }
+            guard count > 0 else { return false }
+            if !expectsEnd, count < limit || missing != nil || round > 0 { break }
         }
-        return (bytes, false)
+        return true
     }
 
     private func cutLines(from searched: Int, into lines: inout [[UInt8]]) {
@@ -122,7 +134,10 @@ package final class UnixConnection {
     /// Sends any number of bytes; the caller bounds them by waiting until nothing ``wantsToWrite``.
     package func send(bytes: [UInt8]) -> Bool {
         guard !isBroken else { return false }
-        output += bytes
+        if bytes.count >= Self.wideningBytes, !exchange(&isWide, with: true) {
+            linux_set_buffers(socket.number, Int32(Self.wideBufferBytes))
+        }
+        if output.isEmpty { output = bytes } else { output += bytes }
         exemptBytes += bytes.count
         return flush()
     }
@@ -146,7 +161,7 @@ package final class UnixConnection {
             outputStart += count
         }
         if outputStart == output.count {
-            output.removeAll(keepingCapacity: output.capacity < 1 << 16)
+            output = []
             (outputStart, exemptBytes) = (0, 0)
         }
         return !isBroken

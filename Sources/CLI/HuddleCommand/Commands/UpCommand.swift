@@ -25,6 +25,8 @@ enum UpCommand {
         if let parent: Int32 = try invocation.number("--parent", in: 1...Int32.max) {
             guard ProcessHardening.endWithParent(parent) else { return ExitCode.failure }
         }
+        // Otherwise the heap shrinks after each large message, and the next one pays for page faults.
+        ProcessMemory.mapPieces(above: 8 << 20)
         // Who passes a descriptor keeps stderr in a file: this is a node in the background.
         if invocation.has("--ready-descriptor") { Terminal.stampLog(file: Places.ofUser?.log) }
         var configuration = try configuration(invocation)

@@ -10,6 +10,10 @@ package enum ClientOutput: Sendable {
     case reply(RequestTag, Message)
     case failure(RequestTag, ControlFailure)
     case event(EventKind, Body)
+    /// The `posted` event: the posts of the first `count` messages have an outcome, except for those `pending`.
+    ///
+    /// So many of the others are still `queued` for a silent member.
+    case posted(count: Int, pending: [Int], queued: Int)
     /// Sent only while the link ``ClientLink/isDrained``.
     case messages([Message], MessageHeading)
 }
@@ -20,6 +24,7 @@ package struct MessageHeading: Sendable {
     /// Whether somebody waits for their acknowledgment.
     package let isAwaited: Bool
     package let namesChannel: Bool
+    package let isBatched: Bool
 }
 
 /// The way from a daemon to one client: a socket, or a simulated program.

@@ -13,6 +13,8 @@ package enum MessageRequest: Sendable {
         package var confirmation: SendConfirmation = .delivered
         /// Whether a `receipt` event gives the outcomes that the response has left open.
         package var wantsReceipts: Bool = false
+        /// Whether it gets a response only if it fails, and otherwise counts in a `posted` event.
+        package var isPost: Bool = false
         /// Present for a call, whose response is the first reply.
         package var replyTimeout: Duration?
 
@@ -30,6 +32,8 @@ package enum MessageRequest: Sendable {
         let isLocal: Bool
         /// The most messages that wait for the client; `nil` makes the senders wait instead.
         let newest: Int?
+        /// Whether its messages come in `batch` events.
+        package var isBatched: Bool = false
 
         package init(
             session: String,

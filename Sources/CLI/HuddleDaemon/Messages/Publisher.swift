@@ -1,35 +1,8 @@
-package import Huddle
+import Huddle
 import HuddleClient
 import MeshCrypto
 import MeshNet
 import MeshWire
-
-/// The response to `messages.publish`, and the `undelivered` and `receipt` events.
-package struct PublishReceipt: Codable, Sendable {
-    package struct Recipient: Codable, Sendable {
-        package let name: String
-        package let fingerprint: String
-        package var outcome: Publication.Receipt.Outcome
-        /// The number of messages that it has confirmed.
-        package var count: Int
-    }
-
-    package let recipients: [Recipient]
-    /// In the event, the `id` of the request.
-    var request: JSON?
-
-    init(_ receipts: [Publication.Receipt], request: JSON? = .none) {
-        self.request = request
-        recipients = receipts.map {
-            Recipient(
-                name: $0.node.displayName($0.name),
-                fingerprint: $0.node.fingerprint,
-                outcome: $0.outcome,
-                count: $0.count
-            )
-        }
-    }
-}
 
 /// Sends the messages of one client in order, and stops reading from it while they wait for their readers.
 actor Publisher: LoopActor {
@@ -51,6 +24,12 @@ actor Publisher: LoopActor {
         /// The number of the call that it makes.
         var call: UInt64? { request.replyTimeout.map { _ in request.publication.call } }
         var channel: String { request.publication.channel }
+        var postID: Int? { request.isPost ? tag.id?.whole.map(Int.init) : nil }
+
+        /// Returns whether an outcome is no reason to respond to a post.
+        func expects(_ receipt: Publication.Receipt) -> Bool {
+            isAddressed ? receipt.outcome == .received : receipt.outcome != .failed
+        }
     }
 
     /// The most that may wait for acceptance before the client is held back.
@@ -66,6 +45,7 @@ actor Publisher: LoopActor {
     private let bus: LocalBus
     private let calls: PendingCalls
     private let directory: ChannelDirectory
+    private let posts: PostCounter
     private var entries: [Int: Entry] = [:]
     private var lastNumber: Int = 0
     /// The sessions that this client has named.
@@ -89,6 +69,7 @@ actor Publisher: LoopActor {
         bus = services.bus
         calls = services.calls
         directory = services.directory
+        posts = PostCounter(link: client.link, on: services.node.loop)
     }
 
     func publish(_ request: MessageRequest.Publish, tag: RequestTag) {
@@ -105,7 +86,13 @@ actor Publisher: LoopActor {
         var options: MessageRequest.Publish = request
         options.publication.payloads = []
         lastNumber += 1
-        entries[lastNumber] = Entry(tag: tag, request: options, bytes: bytes)
+        let entry: Entry = Entry(tag: tag, request: options, bytes: bytes)
+        entries[lastNumber] = entry
+        if let id = entry.postID {
+            posts.assumeIsolated { [publication = request.publication] in
+                $0.begin(id, messages: publication.payloads.count, isAwaited: publication.isAwaited)
+            }
+        }
         (waitingBytes, unanswered) = (waitingBytes + bytes, unanswered + 1)
         let keys: [NodeID]? = request.to?.compactMap(NodeID.init(fingerprint:))
         if keys == [node.id], request.publication.channel == MessageRequest.replyChannel {
@@ -134,6 +121,7 @@ actor Publisher: LoopActor {
     func close() {
         isClosed = true
         calls.assumeIsolated { $0.close(for: client) }
+        posts.assumeIsolated { $0.close() }
         for (_, entry) in entries.sorted(by: { $0.key < $1.key }) where entry.bytes > 0 {
             if let number = entry.sent?.number { withdrawIfWaiting(number) }
         }
@@ -245,7 +233,7 @@ actor Publisher: LoopActor {
         case .accepted:
             waitingBytes -= entry.bytes
             entries[number]?.bytes = 0
-            if entry.request.confirmation == .accepted { answer(number, .response(entry.tag, nil)) }
+            if entry.request.confirmation == .accepted { succeed(number, receipts: nil) }
         case .answered(let receipts):
             guard entry.isAnswered || maySkipSilentMembers(receipts, of: entry) else { break }
             report(receipts, of: number)
@@ -294,7 +282,7 @@ actor Publisher: LoopActor {
         let all: [Publication.Receipt] = outcomes.map(named)
         let isInResponse: Bool = !entry.isAnswered && entry.request.confirmation != .accepted
         if let call = entry.call { calls.assumeIsolated { $0.review(call, receipts: all) } }
-        answer(number, .response(entry.tag, isInResponse ? PublishReceipt(all) : nil))
+        succeed(number, receipts: isInResponse ? all : nil)
         guard entry.request.publication.mode == .reliable else { return }
         let receipts: [Publication.Receipt] = all.filter {
             $0.outcome != .pending && !entry.decided.contains($0.node)
@@ -342,16 +330,24 @@ actor Publisher: LoopActor {
     private func remove(_ number: Int) {
         guard let entry = entries.removeValue(forKey: number) else { return }
         waitingBytes -= entry.bytes
+        if entry.postID != nil { posts.assumeIsolated { $0.settle() } }
         if let session = entry.sent?.session {
             sessions.leases.assumeIsolated { $0.release(session) }
         }
     }
 
-    private func answer(_ number: Int, _ output: @autoclosure () -> ClientOutput) {
-        guard entries[number]?.isAnswered == false else { return }
+    private func succeed(_ number: Int, receipts: [Publication.Receipt]?) {
+        guard let entry = entries[number] else { return }
+        let isSilent: Bool = entry.request.isPost && receipts?.allSatisfy(entry.expects) != false
+        answer(number, isSilent ? nil : .response(entry.tag, receipts.map { PublishReceipt($0) }))
+    }
+
+    private func answer(_ number: Int, _ output: @autoclosure () -> ClientOutput?) {
+        guard let entry = entries[number], !entry.isAnswered else { return }
         entries[number]?.isAnswered = true
         unanswered -= 1
-        if entries[number]?.call == nil { client.link.send(output()) }
+        if entry.call == nil, let output = output() { client.link.send(output) }
+        if let id = entry.postID { posts.assumeIsolated { $0.answer(id) } }
     }
 
     private func updatePause() {

@@ -95,7 +95,8 @@ actor SubscriptionOutput: LoopActor {
         let heading: MessageHeading = MessageHeading(
             subscription: number,
             isAwaited: areAwaited && request.acknowledges,
-            namesChannel: request.selector.isPrefix
+            namesChannel: request.selector.isPrefix,
+            isBatched: request.isBatched
         )
         link.send(.messages(messages, heading))
         if request.acknowledges { unacknowledged.append(messages.count, confirm: confirm) }

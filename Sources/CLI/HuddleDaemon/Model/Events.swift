@@ -8,7 +8,7 @@ package enum EventKind: String, Sendable {
     case view, merged, conflict, settled
     case value, outdated, current
     case lockLost, notice, sample
-    case message, undelivered, receipt, gap, skipped, drained
+    case message, batch, posted, undelivered, receipt, gap, skipped, drained
     case roomLeft, ended
 }
 

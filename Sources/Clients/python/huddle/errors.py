@@ -36,7 +36,8 @@ class NotDelivered(HuddleError):
         """Returns the error that names the members who missed a message."""
         missed = ", ".join(f"{name} ({outcome})" for name, outcome in receipt.missed.items())
         error = cls("notDelivered", f"not delivered to {missed}",
-                    "check that the member runs and subscribes to the channel", receipt)
+                    "check that the member runs and subscribes to the channel; "
+                    "if it is gone for good, run 'huddle remove'", receipt)
         error.may_take_effect = bool(receipt.received or set(receipt.missed.values()) - {"noSubscriber"})
         return error
 

@@ -11,6 +11,8 @@ from .core.model import Lane, Message, Receipt, Sender, Source
 from .errors import HuddleError
 
 __all__ = ["Lane", "Message", "Receipt", "Sender", "Subscription"]
+#: The seconds of a timeout that the inbox's brief wait might exceed.
+SHORT_TIMEOUT = 0.05
 
 
 class Subscription:
@@ -39,11 +41,14 @@ class Subscription:
 
     def receive(self, timeout: float | None = None) -> Message:
         """Returns the next message, or raises `Timeout`; the end of the session raises `HuddleError`."""
-        inbox = self._inbox
-        frame = inbox.poll() or run(inbox.wait(deadline_after(timeout)))
-        message = inbox.message(frame)
+        cursor = self._inbox.cursor
+        if cursor.taken >= cursor.ready or cursor.connection.is_closed:
+            deadline = deadline_after(timeout)
+            cursor = self._inbox.poll(timeout is None or timeout > SHORT_TIMEOUT) or run(
+                self._inbox.wait(deadline))
+        message = cursor.messages[cursor.taken]
         # Until this line, an interrupt leaves the message for the next call.
-        inbox.current = frame
+        cursor.taken += 1
         return message
 
     def drain(self) -> None:

@@ -95,16 +95,18 @@ class Node:
 
     def post(self, channel: str, payload: bytes | str, *, to: Peers | None = None,
              session: str | None = None, lane: Lane = "reliable") -> None:
-        """Queues a message, which a thread sends at once; it waits only while 4 MiB are queued.
+        """Queues a message, which is sent at once; it waits only while 4 MiB are queued.
 
         It raises only if this message is not queued. Failures of earlier ones are logged, and raised by
         `flush` or `close`.
         """
+        if self._client.extend_post((channel, to, session, lane), payload):
+            return
         if steps := self._client.begin_post(channel, payload, to, session, lane):
             run(steps)
 
     def flush(self, timeout: float | None = None) -> None:
-        """Waits until the posted messages are delivered, as `publish` would, and raises what has failed."""
+        """Waits until the posted messages are delivered or have failed, and raises what has failed."""
         run(self._client.flush(timeout))
 
     def undelivered(self) -> list[Receipt]:

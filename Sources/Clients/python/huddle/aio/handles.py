@@ -92,11 +92,11 @@ class Subscription(Handle):
         self._is_receiving = True
         try:
             await share_loop()
-            frame = self._inbox.poll() or await self._inbox.wait(deadline_after(timeout))
+            cursor = self._inbox.poll() or await self._inbox.wait(deadline_after(timeout))
         finally:
             self._is_receiving = False
-        self._inbox.current = frame
-        return self._inbox.message(frame)
+        cursor.taken += 1
+        return cursor.messages[cursor.taken - 1]
 
     async def close(self) -> None:
         await self._inbox.close()

@@ -83,8 +83,10 @@ class Node(Client, Handle):
 
     async def post(self, channel: str, payload: bytes | str, *, to: Peers | None = None,
                    session: str | None = None, lane: Lane = "reliable") -> None:
-        """Queues a message, which a thread sends at once; it waits only while 4 MiB are queued."""
+        """Queues a message, which is sent at once; it waits only while 4 MiB are queued."""
         await share_loop()
+        if self.extend_post((channel, to, session, lane), payload):
+            return
         if steps := self.begin_post(channel, payload, to, session, lane):
             await steps
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import inspect
 import os
 import warnings
-from collections.abc import Coroutine
+from collections.abc import Callable, Coroutine
 from typing import Any
 
 from ..errors import HuddleError, LockLost, NotDelivered, Timeout
@@ -47,6 +47,8 @@ class Client:
         self._presence = Presence(driver, settings) if settings.reconnect else None
         #: By process; a forked one leaves its parent's messages alone.
         self._outboxes: dict[int, Outbox] = {}
+        #: Queues a message that continues a burst with the same arguments; otherwise it needs `begin_post`.
+        self.extend_post: Callable[[object, bytes | str], bool] = lambda key, payload: False
 
     async def open(self) -> None:
         await self._link.open()
@@ -141,9 +143,13 @@ class Client:
             if self._link.is_closed:
                 raise closed_by_program()
             outbox = self._outboxes.setdefault(os.getpid(), Outbox(self._driver, self._settings))
+            self.extend_post = outbox.extend
         if type(payload) is not bytes or len(payload) > MESSAGE_LIMIT:
             payload = to_bytes(payload)
-        return outbox.post(route(channel, None if to is None else names(to), session, lane), payload)
+        # A list of members may change between two calls.
+        key = (channel, to, session, lane) if to is None or isinstance(to, str) else None
+        way = route(channel, None if to is None else names(to), session, lane, op="messages.post")
+        return outbox.post(way, key, payload)
 
     async def flush(self, timeout: float | None = None) -> None:
         if outbox := self._outboxes.get(os.getpid()):
@@ -176,6 +182,7 @@ class Client:
             if outbox := self._outboxes.pop(os.getpid(), None):
                 await outbox.close()
         finally:
+            self.extend_post = lambda key, payload: False
             self._calls.close()
             for link in self._link, self._publishing, self._presence:
                 if link:

@@ -1,4 +1,4 @@
-"""A socket to a node that never blocks, and belongs to one process."""
+"""A socket to a node that never blocks for long, and belongs to one process."""
 
 from __future__ import annotations
 
@@ -9,14 +9,17 @@ import stat
 import struct
 import threading
 import weakref
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 
 from ..errors import Disconnected, HuddleError
 from .model import Line
 from .stream import Stream
 
-_SEND_FLAGS = (int(socket.MSG_NOSIGNAL),)
+_SEND_FLAGS = (int(socket.MSG_NOSIGNAL | socket.MSG_DONTWAIT),)
+_READ_FLAGS = ((int(socket.MSG_DONTWAIT),), (0,))
+#: The seconds for which a read may wait by itself; the kernel rounds them up to a tick of its clock.
+BRIEF_WAIT = 0.005
 _all: weakref.WeakSet[Connection] = weakref.WeakSet()
 _pinned: set[Connection] = set()
 #: Keeps a fork from copying a socket that is not listed yet.
@@ -57,6 +60,15 @@ def closed_by_program() -> Disconnected:
     return Disconnected("closed", "this program has closed the connection")
 
 
+def _unwritten(parts: Sequence[bytes], written: int) -> bytes | memoryview:
+    """Returns the rest of the first part that is not written completely."""
+    for part in parts:
+        if written < len(part):
+            return memoryview(part)[written:] if written else part
+        written -= len(part)
+    return b""
+
+
 class Connection:
     """Moves bytes between a socket and its `stream`, for one thread at a time; any thread may close it."""
 
@@ -86,6 +98,9 @@ class Connection:
                 raise
             raise Disconnected("notRunning", f"no node listens at {path}: {error}",
                                "start one with 'huddle up --detach'") from None
+        self._socket.setblocking(True)
+        self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO,
+                                struct.pack("ll", 0, int(BRIEF_WAIT * 1e6)))
         _, owner, _ = struct.unpack("iII", self._socket.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))
         # Root may control any node, but anybody can create a folder in /tmp.
         user = os.geteuid()
@@ -97,6 +112,10 @@ class Connection:
 
     def fileno(self) -> int:
         return self._socket.fileno()
+
+    def widen(self) -> None:
+        """Lets the socket take large writes in fewer steps, as far as the system allows."""
+        self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 1 << 20)
 
     def pin(self) -> None:
         """Keeps garbage collection from closing it, because it holds a lock or an ephemeral value."""
@@ -123,28 +142,27 @@ class Connection:
         if self._is_at_end:
             raise Disconnected("closed", "the connection to the node is closed", "check that the node runs")
 
-    def read(self) -> bool:
+    def read(self, waits_briefly: bool = False) -> bool:
         """Appends what has arrived to the stream, and returns whether there was anything."""
-        data = self.stream.buffer()
-        size = len(data)
+        space, sizes = self.stream.input.space()
         try:
             # No bytecode runs between the system call and the record of its result.
-            any(map(data.extend, map(self._socket.recv, [1 << 16])))
+            sizes.extend(map(self._socket.recv_into, (space,), (0,), _READ_FLAGS[waits_briefly]))
+            if sizes[-1]:
+                return True
         except BlockingIOError:
             return False
         except OSError:
             pass
-        if len(data) == size:
-            self._is_at_end = True
-            self.unpin()
-        return not self._is_at_end
+        self._is_at_end = True
+        self.unpin()
+        return False
 
     def write(self) -> bool:
         """Writes as much of the stream's output as the socket takes, and returns whether that was all."""
         output = self.stream.output
-        for key, (data, sizes) in list(output.items()):
-            while (written := sum(sizes)) < len(data):
-                rest = memoryview(data)[written:] if written else data
+        for key, (parts, sizes) in list(output.items()):
+            while rest := _unwritten(parts, sum(sizes)):
                 try:
                     # No bytecode runs between the system call and the record of its result.
                     sizes.extend(map(self._socket.send, (rest,), _SEND_FLAGS))
@@ -165,9 +183,9 @@ class Connection:
         A Unix socket takes such a line whole or not at all, so it cannot split another.
         """
         try:
-            self._socket.send(line, socket.MSG_NOSIGNAL)
+            self._socket.send(line, *_SEND_FLAGS)
         except BlockingIOError:
-            self.stream.output[self.stream.new_id()] = (line, [])
+            self.stream.output[self.stream.new_id()] = ((line,), [])
         except OSError:
             # The reader finds the end of the connection by itself.
             pass

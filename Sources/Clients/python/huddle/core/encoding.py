@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import json
+import struct
+from collections.abc import Sequence
 from functools import lru_cache
 from typing import Any, NamedTuple
 
@@ -13,6 +15,8 @@ from .model import Line, Peers
 MESSAGE_LIMIT = (16 << 20) - 17
 BATCH_LIMIT = 4096
 LINE_LIMIT = 128 << 10
+#: From this size on, another write costs less than a copy.
+LARGE_PAYLOAD = 128 << 10
 
 
 def encode(request: Line) -> bytes:
@@ -40,6 +44,13 @@ def to_bytes(payload: bytes | str) -> bytes:
     return payload
 
 
+def parts(head: bytes, payloads: Sequence[bytes]) -> Sequence[bytes]:
+    """Returns what to write for a request."""
+    if len(payloads) <= 4 and max(map(len, payloads), default=0) >= LARGE_PAYLOAD:
+        return head, *payloads
+    return (b"".join((head, *payloads)),)
+
+
 def milliseconds(seconds: float) -> int:
     return int(min(max(seconds, 0), 1e9) * 1000)
 
@@ -61,6 +72,12 @@ class Route(NamedTuple):
     def fields(self, payloads: list[bytes]) -> bytes:
         return b'%b,"length":%a' % (self.options, [*map(len, payloads)])
 
+    def post(self, payloads: list[bytes], is_awaited: bool) -> Sequence[bytes]:
+        """Returns a whole request, whose payloads are a batch."""
+        end = b',"awaited":true}\n' if is_awaited else b"}\n"
+        sizes = struct.pack(f"<{1 + len(payloads)}I", len(payloads), *map(len, payloads))
+        return parts(b"".join((b"{", self.options, end, sizes)), payloads)
+
 
 @lru_cache(maxsize=256, typed=True)
 def route(channel: str, to: tuple[str, ...] | None, session: str | None, lane: str | None,
@@ -69,4 +86,10 @@ def route(channel: str, to: tuple[str, ...] | None, session: str | None, lane: s
     """A program's routes seldom change, so they are encoded once."""
     options = {"op": op, "channel": channel, "to": to, "session": session, "lane": lane, "confirm": confirm,
                "key": key, "latest": latest or None}
+    try:
+        json.dumps(options, ensure_ascii=False).encode()
+    except UnicodeEncodeError:
+        # The node could not read the line, and would close the connection with all its messages.
+        raise HuddleError("badChannel", f"the channel {channel!a}, its session or a recipient "
+                          "is not valid Unicode") from None
     return Route(encode(options), to is not None, lane == "fast")

@@ -5,43 +5,48 @@ from __future__ import annotations
 import logging
 import os
 import sys
+from collections.abc import Callable
 from functools import lru_cache
+from itertools import repeat
 
 from ..errors import Disconnected, HuddleError, from_response
-from .connection import Connection
+from .connection import BRIEF_WAIT, Connection
+from .cursor import Cursor
 from .driver import Driver, deadline_after
 from .encoding import encode, to_bytes
 from .exchange import Settings, establish, exchange, read_more
 from .feed import Feed
+from .input import Frame
 from .link import ThreadLinks
 from .model import Call, Line, Message, Sender, Source
-from .stream import Frame
 
 #: The seconds for which closing waits for a stopped node to take the last acknowledgment.
 CLOSE_TIMEOUT = 5
 #: An acknowledgment that no sender waits for is delayed so that it covers several messages: until none has
 #: arrived for this many seconds, or until this many bytes are unacknowledged.
-ACK_DELAY = 0.005
+ACK_DELAY = BRIEF_WAIT
 ACK_BYTES = 8 << 10
 
-#: A lookup takes a fraction of the time of building the tuple again for each message.
+#: A lookup takes a fraction of the time of building the tuple again for each batch.
 _sender = lru_cache(maxsize=128)(Sender)
+#: Skips the constructor of a named tuple, which is written in Python.
+_new: Callable[[type[Message], tuple[bytes, Sender, str]], Message] = tuple.__new__
 
 
 class Inbox:
-    """A reader gets a frame from `poll` or else `wait`, and makes it `current` as it returns its message."""
+    """A reader takes each message from `cursor`, after `poll` or else `wait` unless one is `ready` there."""
 
     def __init__(self, driver: Driver, settings: Settings, feed: Feed, channel: str) -> None:
         self.feed = feed
         self.gaps = 0
         self.skipped = 0
-        #: The frame of the message that the program is working on.
-        self.current: Frame | None = None
+        #: The batch of the message that the program is working on.
+        self.cursor = Cursor(feed.connection, (), 0, 0, False)
         self._channel = channel
         self._is_draining = False
         self._driver = driver
         self._settings = settings
-        #: Who asked for that message, and the exception that it was handling then.
+        #: Who asked last, and the exception that it was handling then.
         self._reader = (driver.caller(), sys.exc_info()[1])
         self._replies = ThreadLinks(driver, settings)
 
@@ -49,7 +54,7 @@ class Inbox:
     async def open(cls, driver: Driver, settings: Settings, source: Source) -> Inbox:
         fields = encode({"op": "messages.subscribe", "channel": source.channel, "session": source.session,
                          "lane": source.lane, "local": source.local or None, "prefix": source.prefix or None,
-                         "newest": source.newest, "acknowledge": True})
+                         "newest": source.newest, "acknowledge": True, "batch": True})
 
         async def subscribe(driver: Driver, connection: Connection) -> Line:
             return await exchange(driver, connection, fields, settings.deadline())
@@ -65,42 +70,50 @@ class Inbox:
         number = connection.greeting["subscription"]
         connection.interject(b'{"op":"messages.drain","subscription":%d}\n' % number)
 
-    def poll(self) -> Frame | None:
-        """Returns the frame of the next message, if that takes no I/O."""
+    def poll(self, may_wait: bool = False) -> Cursor | None:
+        """Returns the cursor at the next message, if that takes no more than one brief wait."""
         self.feed.claim()
         self._reader = (self._driver.caller(), sys.exc_info()[1])
-        stream = self.feed.connection.stream
-        if self.current:
-            if "isAwaited" in self.current[0]:
-                return None
-            stream.advance(self.current[2])
-            self.current = None
-        frame = stream.peek()
-        return frame if frame and "length" in frame[0] and not stream.output else None
+        cursor = self.cursor
+        connection = self.feed.connection
+        stream = connection.stream
+        if cursor.connection is connection and stream.input.position < cursor.end:
+            stream.input.position = cursor.end
+        cursor.finished = cursor.taken
+        if cursor.is_awaited and cursor.taken or stream.output:
+            return None
+        if cursor.taken < len(cursor.messages):
+            return cursor
+        frame = stream.input.peek()
+        if not frame and may_wait and stream.unacknowledged_bytes < ACK_BYTES and connection.read(True):
+            frame = stream.input.peek()
+        return self._open(frame) if frame and frame[1] else None
 
-    async def wait(self, deadline: float) -> Frame:
+    async def wait(self, deadline: float) -> Cursor:
         # The next job may take long, or end the program.
-        if self.current or self.feed.connection.stream.output:
-            await self._finish_current(deadline)
+        if self.cursor.is_awaited or self.feed.connection.stream.output:
+            await self._acknowledge(deadline)
+        if self.cursor.taken < len(self.cursor.messages):
+            return self.cursor
         while True:
             connection = self.feed.connection
             end: HuddleError
             try:
-                while (frame := connection.stream.peek()) is None:
+                while (frame := connection.stream.input.peek()) is None:
                     await self._read(connection, deadline)
             except Disconnected as error:
                 end = error
             else:
-                line, _, rest = frame
-                if "length" in line:
-                    return frame
+                line, payloads, after = frame
+                if payloads:
+                    return self._open(frame)
                 event = line.get("event")
                 if "error" not in line and event != "drained":
                     if event == "gap":
                         self._note_gap("a sender was out of reach")
                     elif event == "skipped":
                         self.skipped += line["count"]
-                    connection.stream.advance(rest)
+                    connection.stream.input.position = after
                     continue
                 await self._acknowledge(deadline)
                 end = from_response(line["error"]) if "error" in line else HuddleError(
@@ -112,21 +125,13 @@ class Inbox:
             self._note_gap("the connection to the node was lost")
             self.feed.adopt(successor)
 
-    def message(self, frame: Frame) -> Message:
-        line, payload, _ = frame
-        sender = _sender(line["from"], line["fingerprint"])
-        channel = line.get("channel", self._channel)
-        if "call" in line:
-            return self._call(line["call"], payload, sender, channel)
-        return Message(payload, sender, channel)
-
     async def close(self) -> None:
         reader, handled = self._reader
         try:
             if self.feed.connection.owner == os.getpid():
                 if self._driver.speaks_for(reader) and sys.exc_info()[1] in (None, handled):
-                    await self._finish_current(deadline_after(CLOSE_TIMEOUT))
-                elif self._driver.speaks_for(reader) or self._driver.is_concurrent:
+                    self.cursor.finished = self.cursor.taken
+                if self._driver.speaks_for(reader) or self._driver.is_concurrent:
                     await self._acknowledge(deadline_after(CLOSE_TIMEOUT))
         finally:
             self.feed.close()
@@ -135,6 +140,21 @@ class Inbox:
         self.gaps += 1
         logging.getLogger("huddle").warning(
             "huddle: the subscription to %r may have missed messages, because %s", self._channel, cause)
+
+    def _open(self, frame: Frame) -> Cursor:
+        line, payloads, end = frame
+        sender = _sender(line["from"], line["fingerprint"])
+        channel = line.get("channel", self._channel)
+        messages: list[Message]
+        if "call" in line:
+            messages = [self._call(line["call"], payloads[0], sender, channel)]
+        else:
+            messages = [*map(_new, repeat(Message), zip(payloads, repeat(sender), repeat(channel)))]
+        connection = self.feed.connection
+        last = self.cursor
+        start = last.start + len(last.messages) if last.connection is connection else 0
+        self.cursor = Cursor(connection, messages, start, end, "isAwaited" in line)
+        return self.cursor
 
     def _call(self, number: int, payload: bytes, sender: Sender, channel: str) -> Call:
         # A call that the program keeps must not keep the subscription.
@@ -157,19 +177,16 @@ class Inbox:
             if await self._driver.read(connection, min(deadline, deadline_after(ACK_DELAY))):
                 return
         # A write that fails reads the node's last messages.
-        if await self._acknowledge(deadline) or connection.stream.peek() is None:
+        if await self._acknowledge(deadline) or connection.stream.input.peek() is None:
             await read_more(self._driver, connection, deadline)
-
-    async def _finish_current(self, deadline: float) -> None:
-        if self.current:
-            self.feed.connection.stream.advance(self.current[2])
-        await self._acknowledge(deadline)
-        self.current = None
 
     async def _acknowledge(self, deadline: float) -> bool:
         """Returns `False` if the node has gone; what is left at the deadline goes with the next call."""
         connection = self.feed.connection
-        connection.stream.acknowledge(connection.greeting["subscription"])
+        cursor = self.cursor
+        if cursor.connection is connection:
+            finished = max(cursor.finished, cursor.taken - 1)
+            connection.stream.acknowledge(connection.greeting["subscription"], cursor.start + finished)
         try:
             while not connection.write() and await self._driver.wait_until_writable(connection, deadline):
                 pass

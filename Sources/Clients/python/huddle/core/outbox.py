@@ -35,6 +35,8 @@ class Outbox:
         self._settings = settings
         self._sender = PostSender(settings)
         self._queue = self._sender.queue
+        #: Queues a message of a burst, or returns `False` to leave it to `post`.
+        self.extend = self._queue.extend
         #: Whether no later flush can be counted on: a `multiprocessing.Pool` kills its workers,
         #: and an exit handler that is added during the exit does not run.
         self._flushes_each = _is_pool_worker() or not threading.main_thread().is_alive()
@@ -45,15 +47,16 @@ class Outbox:
         utilities = sys.modules.get("multiprocessing.util")
         self._finalizer = utilities.Finalize(None, self._flush_at_exit, exitpriority=0) if utilities else None
 
-    def post(self, route: Route, payload: bytes) -> Coroutine[Any, Any, None] | None:
+    def post(self, route: Route, key: object, payload: bytes) -> Coroutine[Any, Any, None] | None:
         """Queues a message, or returns the steps that do so after waiting."""
-        if self._flushes_each or self._queue.reports or not self._queue.append(route, payload):
+        if self._flushes_each or self._queue.reports or not self._sender.post(route, key, payload):
             return self._post(route, payload)
         return None
 
     async def wait(self, driver: Driver, deadline: float) -> None:
         """Waits until the node has answered for the messages so far."""
         queue = self._queue
+        self._sender.expedite()
         if queue.is_settled:
             return
         goal = queue.posted
@@ -67,6 +70,7 @@ class Outbox:
     async def flush(self, driver: Driver, deadline: float) -> None:
         try:
             await self.wait(driver, deadline)
+            await self._wait_for_silent_members(driver, deadline)
             self._queue.raise_failure()
         except HuddleError as error:
             # The error stands for many messages, of which others may have arrived.
@@ -85,11 +89,21 @@ class Outbox:
             if self._finalizer:
                 self._finalizer.cancel()
 
+    async def _wait_for_silent_members(self, driver: Driver, deadline: float) -> None:
+        """A post has no receipt that could tell the program of a subscriber that has yet to get it."""
+        queue = self._queue
+        try:
+            if not await queue.changes.wait_until(driver, lambda: not queue.awaits_member, deadline):
+                raise Timeout("timeOut", "posted messages are still queued for a member that is out of reach")
+        except KeyboardInterrupt:
+            self._interrupted_at = queue.posted
+            raise
+
     async def _post(self, route: Route, payload: bytes) -> None:
         queue = self._queue
         deadline = self._settings.deadline()
         self._log_reports()
-        while not queue.append(route, payload):
+        while not self._sender.post(route, None, payload):
             if not queue.is_open:
                 self._sender.start(None if self._settings.reconnect
                                    else await connect(self._driver, self._settings.path, deadline))
@@ -117,6 +131,7 @@ class Outbox:
     def _flush_at_exit(self) -> None:
         if self.owner == os.getpid() and not self._flushes_each:
             self._flushes_each = True
+            self._queue.end_burst()
             is_interrupted = self._is_interrupted(sys.exc_info()[1] or getattr(sys, "last_value", None))
             deadline = deadline_after(INTERRUPTED_TIMEOUT if is_interrupted else self._settings.timeout)
             run(self._flush_and_report(BLOCKING, deadline))

@@ -2,18 +2,14 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Callable, Sequence
 
+from .encoding import parts
+from .input import Input
 from .model import Line
 
-#: What has been read, the position of that in the stream, the position of the next line in it, and the
-#: number of messages before that line. It is replaced as a whole, so no interrupt finds it half changed.
-Input = tuple[bytearray, int, int, int]
-#: A line, the payload after it, and the input that follows.
-Frame = tuple[Line, bytes, Input]
-#: The start of a response that has nothing but its `id`.
-BARE_RESPONSE = b'{"ok":true,"id":'
+#: The bytes of a request, and the sizes of the writes that have taken some of them.
+Output = tuple[Sequence[bytes], list[int]]
 EVENT_LIMIT = 4096
 
 
@@ -27,14 +23,12 @@ class Stream:
     def __init__(self) -> None:
         #: The events that `dispatch` has passed, by their positions in the stream.
         self.events: dict[int, Line] = {}
-        #: The requests that are not written yet, each with the sizes of its parts that are.
-        self.output: dict[int, tuple[bytes, list[int]]] = {}
+        #: The requests that are not written yet, by their keys.
+        self.output: dict[int, Output] = {}
         #: Each gets the response to its request, even after the caller has stopped waiting.
         self.observers: dict[int, Callable[[Line], None]] = {}
         self._responses: dict[int, Line | None] = {}
-        self._input: Input = (bytearray(), 0, 0, 0)
-        #: The last header of a message and its parsed form; most headers repeat it.
-        self._header: tuple[bytearray, Line] = (bytearray(), {})
+        self.input = Input()
         self._last_id = 0
         #: The number of acknowledged messages, and the position after them.
         self._acknowledged = (0, 0)
@@ -44,7 +38,7 @@ class Stream:
         return self._last_id
 
     def enqueue(self, number: int, fields: bytes, payloads: Sequence[bytes]) -> None:
-        self.output[number] = (b"".join((b'{%b,"id":%d}\n' % (fields, number), *payloads)), [])
+        self.output[number] = (parts(b'{%b,"id":%d}\n' % (fields, number), payloads), [])
 
     def request(self, number: int, fields: bytes, payloads: Sequence[bytes]) -> None:
         """As `enqueue`, and keeps the response until `forget`."""
@@ -53,7 +47,7 @@ class Stream:
 
     def response(self, number: int) -> Line | None:
         """Dispatches the lines up to a request's response, and returns that if it has been read."""
-        while self._responses[number] is None and self._input[2] < len(self._input[0]) and self.dispatch():
+        while self._responses[number] is None and self.dispatch():
             pass
         return self._responses[number]
 
@@ -69,59 +63,26 @@ class Stream:
 
     @property
     def unacknowledged_bytes(self) -> int:
-        return self._input[1] + self._input[2] - self._acknowledged[1]
+        return self.input.position - self._acknowledged[1]
 
-    def acknowledge(self, subscription: int) -> None:
-        """Queues the acknowledgment of the messages that `advance` has passed."""
-        _, base, start, total = self._input
+    def acknowledge(self, subscription: int, total: int) -> None:
+        """Queues the acknowledgment of the connection's first `total` messages."""
         if count := total - self._acknowledged[0]:
             line = b'{"op":"messages.ack","subscription":%d,"count":%d}\n' % (subscription, count)
             # After an interrupt, this replaces the entry that was queued but not counted.
-            self.output[-1 - self._acknowledged[0]] = (line, [])
-        self._acknowledged = (total, base + start)
-
-    def buffer(self) -> bytearray:
-        """Returns the array to which received bytes are appended."""
-        data, base, start, messages = self._input
-        if start:
-            self._input = (data[start:], base + start, 0, messages)
-        return self._input[0]
-
-    def peek(self) -> Frame | None:
-        """Returns the next frame, if all of it has been read."""
-        data, base, start, messages = self._input
-        end = data.find(b"\n", start) + 1
-        if not end:
-            return None
-        text = data[start:end]
-        known, line = self._header
-        if text != known:
-            if text.startswith(BARE_RESPONSE) and (number := text[len(BARE_RESPONSE):-2]).isdigit():
-                return {"ok": True, "id": int(number)}, b"", (data, base, end, messages)
-            line = json.loads(text.decode())
-            if "length" not in line:
-                return line, b"", (data, base, end, messages)
-            self._header = (text, line)
-        after = end + line["length"]
-        if len(data) <= after:
-            return None
-        return line, memoryview(data)[end:after].tobytes(), (data, base, after + 1, messages + 1)
-
-    def advance(self, rest: Input) -> None:
-        """Passes the frame that was returned with `rest`; it does nothing the second time."""
-        if rest[1] + rest[2] > self._input[1] + self._input[2]:
-            self._input = rest
+            self.output[-1 - self._acknowledged[0]] = ((line,), [])
+        self._acknowledged = (total, self.input.position)
 
     def dispatch(self) -> bool:
         """Files the next frame as an event or a response; returns `False` if there is none."""
-        if (frame := self.peek()) is None:
+        if (frame := self.input.peek()) is None:
             return False
-        line, payload, rest = frame
+        line, payloads, end = frame
         if self.observers and line.get("id") in self.observers:
             self.observers[line["id"]](line)
             del self.observers[line["id"]]
         if "event" in line:
-            self.events[rest[1] + rest[2]] = line
+            self.events[end] = line
             if len(self.events) > EVENT_LIMIT:
                 del self.events[next(iter(self.events))]
         elif "id" not in line:
@@ -130,6 +91,6 @@ class Stream:
             line["error"].setdefault("mayTakeEffect", len(waiting) > 1)
             self._responses.update(dict.fromkeys(waiting, line))
         elif line["id"] in self._responses:
-            self._responses[line["id"]] = {**line, "payload": payload} if "length" in line else line
-        self.advance(rest)
+            self._responses[line["id"]] = {**line, "payload": payloads[0]} if payloads else line
+        self.input.position = end
         return True
