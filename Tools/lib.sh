@@ -16,6 +16,10 @@ test_packages=(iproute2 python3 mpv ffmpeg dbus-daemon playerctl openssl zbar-to
 # shellcheck disable=SC2034 # Used by the scripts that source this one.
 release=a0e23370 lint_baseline=48e4a48
 
+# The release of libsodium inside the shipped program, and where it is built.
+shipped_sodium=1.0.22
+shipped_sodium_path=$root/.build/shipped-sodium/$shipped_sodium
+
 # The folder for what outlasts a clone: the build cache, and the results of Tools/release-check.
 # shellcheck disable=SC2034
 cache_home=$(realpath -m -- "${HUDDLE_CACHE:-${XDG_CACHE_HOME:-${HOME:-$root/.build}/.cache}}")
@@ -222,6 +226,16 @@ build_huddle() {
     [ -n "${HUDDLE_PROGRAM:-}" ] || build_shipped huddle
 }
 
+# Debian 12's libsodium lacks AEGIS-256, which encrypts four times as fast as its AES-GCM.
+build_shipped_sodium() {
+    [ ! -f "$shipped_sodium_path/libsodium.a" ] || return 0
+    say "huddle: building libsodium $shipped_sodium ..."
+    mkdir -p "$logs"
+    Tools/support/build-sodium "$shipped_sodium_path" >"$logs/libsodium.log" 2>&1 && return
+    say "huddle: that has failed, so the program uses the system's slower one; see $logs/libsodium.log"
+    return 1
+}
+
 # build_shipped PRODUCT: makes the shipped build, in .build/release.
 build_shipped() {
     # The Swift runtime is linked statically, so the executable also runs on machines without Swift.
@@ -229,6 +243,11 @@ build_shipped() {
     for library in CoreFoundation _FoundationICU _FoundationCShims _FoundationCollections swiftSynchronization; do
         flags+=(-Xlinker "-l$library")
     done
+    if [ "$1" = huddle ] && build_shipped_sodium; then
+        for library in --whole-archive "$shipped_sodium_path/libsodium.a" --no-whole-archive --as-needed; do
+            flags+=(-Xlinker "$library")
+        done
+    fi
     [ -x .build/release/huddle ] || say "huddle: the first optimized build takes 10 to 20 minutes on two cores"
     HUDDLE_COMMIT=${HUDDLE_COMMIT:-$(git describe --always --dirty --abbrev=12 --exclude '*' 2>/dev/null || echo unknown)} \
         env -u HUDDLE_CHECKED -u HUDDLE_TEST_TARGETS swift build -c release --product "$1" "${flags[@]}" >&2 || exit 1

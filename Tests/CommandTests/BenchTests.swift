@@ -25,7 +25,8 @@ struct BenchTests {
     @Test(
         "two nodes on loopback: each figure is there, beside its limit",
         arguments: [
-            ("bulk", Sodium.hasAEGIS ? 11 : 9), ("messages", 5), ("fast", 2), ("fanout", 8),
+            ("bulk", Sodium.hasAEGIS || Program.hasOwnSodium && Sodium.hasHardwareAES ? 11 : 9),
+            ("messages", 5), ("fast", 2), ("fanout", 8),
         ]
     )
     func lanes(verb: String, count: Int) throws {

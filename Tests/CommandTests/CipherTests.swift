@@ -16,10 +16,11 @@ struct CipherTests {
     func mixedRoom() throws {
         let (ada, ben, cy) = (try Home(), try Home(), try Home())
         defer { for home in [ada, ben, cy] { home.remove() } }
-        let (preload, up) = ("LD_PRELOAD='\(library ?? "")'", "huddle up --detach --loopback")
-        try ada.shell("\(preload) \(up) --name ada --room den")
-        try ben.shell("\(preload) \(up) --name ben --no-room")
-        try cy.shell("\(up) --name cy --no-room")
+        let preload = Program.hasOwnSodium ? "" : "LD_PRELOAD='\(library ?? "")'"
+        let up = "up --detach --loopback"
+        try ada.shell("\(preload) huddle \(up) --name ada --room den")
+        try ben.shell("\(preload) huddle \(up) --name ben --no-room")
+        try cy.shell("'\(Program.builtPath)' \(up) --name cy --no-room")
         for guest in [ben, cy] {
             let link = try ada.shell("huddle invite --link").trimmingCharacters(in: .newlines)
             try guest.shell("huddle join '\(link)'")

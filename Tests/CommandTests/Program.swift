@@ -18,8 +18,13 @@ enum Program {
     }
 
     /// The path of the binary.
-    static let path: String = {
-        if let chosen = ProcessInfo.processInfo.environment["HUDDLE_PROGRAM"] { return chosen }
+    static let path: String = ProcessInfo.processInfo.environment["HUDDLE_PROGRAM"] ?? builtPath
+
+    /// Whether it contains a libsodium with AEGIS-256, as `Tools/test` says of the shipped build.
+    static let hasOwnSodium: Bool = ProcessInfo.processInfo.environment["HUDDLE_OWN_SODIUM"] == "1"
+
+    /// The binary beside the tests, which uses the system's libsodium.
+    static let builtPath: String = {
         let own =
             (try? FileManager.default.destinationOfSymbolicLink(atPath: "/proc/self/exe")) ?? ""
         let beside = own.split(separator: "/").dropLast().joined(separator: "/")

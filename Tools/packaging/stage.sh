@@ -22,4 +22,7 @@ stage() {
     # The executable contains the Swift runtime.
     license=$(dirname "$(readlink -f "$(command -v swift)")")/../share/swift/LICENSE.txt
     if [ -f "$license" ]; then put doc/huddle/Swift-LICENSE.txt <"$license"; fi
+    # shellcheck disable=SC2154 # Tools/lib.sh sets it.
+    license=$shipped_sodium_path/LICENSE
+    if [ -f "$license" ]; then put doc/huddle/libsodium-LICENSE.txt <"$license"; fi
 }

@@ -20,7 +20,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 
 #: The folders of `.build` that are not built from the working tree.
-INDEPENDENT = {"python", "sodium"}
+INDEPENDENT = {"python", "sodium", "shipped-sodium"}
 
 
 def say(text: str) -> None:
