@@ -15,7 +15,7 @@ from contextlib import ExitStack
 from pathlib import Path
 
 from servers import HUDDLE, retry
-from policer import Host
+from namespaces import Host
 from sharing import Viewer, in_sync, make_film
 
 RECEIVER = "10.79.0.2"

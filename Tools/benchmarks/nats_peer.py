@@ -1,87 +1,83 @@
-"""The baseline of python_client.py: two programs with nats-py, each beside its own NATS server."""
+"""NATS in python_client.py: two programs, each beside a clustered server. As a script, it is the far one."""
 
 import asyncio
 import importlib
-import multiprocessing
-import subprocess
 import time
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import Awaitable, Callable
+from functools import partial
 from typing import Any
 
-#: The benchmark has a network namespace to itself, so these ports are free.
-CLIENT_PORTS, ROUTE_PORTS = (4222, 4223), (6222, 6223)
+from message_peer import FAR, NEAR, Link, order, ordered_messages
 
 
-async def connect(port: int) -> Any:
-    """Connects to a server that may still be starting."""
+async def connect() -> Any:
+    """Connects to this host's server, which may still be starting."""
     async def ignore(_: Exception) -> None:
         pass
 
     return await importlib.import_module("nats").connect(
-        f"nats://127.0.0.1:{port}", reconnect_time_wait=0.1, error_cb=ignore)
+        "nats://127.0.0.1:4222", reconnect_time_wait=0.1, error_cb=ignore)
 
 
-def serve() -> None:
-    """Echoes each request, and answers an order for a stream with its messages."""
-    async def run() -> None:
-        client = await connect(CLIENT_PORTS[1])
+async def serve() -> None:
+    client = await connect()
 
-        async def echo(message: Any) -> None:
+    async def answer(message: Any) -> None:
+        if not message.data[0]:
             await client.publish(message.reply or "reply", message.data)
-
-        async def stream(message: Any) -> None:
-            count, size = map(int, message.data.split())
-            payload = bytes(size)
-            for _ in range(count):
+        else:
+            for payload in ordered_messages(message.data):
                 await client.publish("reply", payload)
             await client.flush()
 
-        await client.subscribe("request", cb=echo)
-        await client.subscribe("order", cb=stream)
-        await asyncio.Event().wait()
-
-    asyncio.run(run())
+    await client.subscribe("request", cb=answer)
+    await asyncio.Event().wait()
 
 
 class NatsPeer:
-    """The measuring side."""
-
-    def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
-        self._loop = loop
+    def __init__(self, link: Link) -> None:
+        for own, other in (NEAR, FAR), (FAR, NEAR):
+            link.start("/usr/sbin/nats-server", "--log", "/dev/null", "--cluster_name", "bench",
+                       "--cluster", f"nats://{own}:6222", "--routes", f"nats://{other}:6222",
+                       is_far=own == FAR)
+        link.start_echo(__file__)
+        self._loop = asyncio.new_event_loop()
         self._missing = 0
-        self._done: asyncio.Future[None] = loop.create_future()
-        self._client = loop.run_until_complete(connect(CLIENT_PORTS[0]))
-        loop.run_until_complete(self._client.subscribe("reply", cb=self._count))
-        loop.run_until_complete(self._await_echo())
+        self._done: asyncio.Future[None] = self._loop.create_future()
+        self._client = self._loop.run_until_complete(connect())
+        link.stack.callback(self._close)
+        self._loop.run_until_complete(self._client.subscribe("reply", cb=self._count))
+        self._loop.run_until_complete(self._await_echo())
 
-    def round_trips(self, count: int, payload: bytes, as_calls: bool = False) -> list[float]:
-        """Returns the seconds of round trips that leave once a millisecond."""
+    def round_trips(self, count: int, payload: bytes, pause: float) -> list[float]:
+        return self._timed(lambda: self._ask(payload, replies=1), count, pause)
+
+    def calls(self, count: int, payload: bytes, pause: float) -> list[float]:
+        return self._timed(partial(self._client.request, "request", payload, timeout=30), count, pause)
+
+    def receive_stream(self, count: int, size: int) -> None:
+        self._loop.run_until_complete(asyncio.wait_for(self._ask(order(count, size), replies=count), 60))
+
+    def _close(self) -> None:
+        self._loop.run_until_complete(self._client.close())
+
+    def _timed(self, action: Callable[[], Awaitable[object]], count: int, pause: float) -> list[float]:
         async def run() -> list[float]:
             times = []
             for _ in range(count):
-                time.sleep(0.001)
+                if pause:
+                    time.sleep(pause)
                 start = time.perf_counter()
-                if as_calls:
-                    await self._client.request("request", payload, timeout=30)
-                else:
-                    await self._ask("request", payload, replies=1)
+                await action()
                 times.append(time.perf_counter() - start)
             return times
 
         return self._loop.run_until_complete(asyncio.wait_for(run(), 60))
 
-    def receive_stream(self, count: int, size: int) -> None:
-        """Orders messages, and waits until all have arrived."""
-        order = self._ask("order", f"{count} {size}".encode(), replies=count)
-        self._loop.run_until_complete(asyncio.wait_for(order, 60))
-
-    def close(self) -> None:
-        self._loop.run_until_complete(self._client.close())
-
-    async def _ask(self, subject: str, payload: bytes, replies: int) -> None:
-        self._missing, self._done = replies, self._loop.create_future()
-        await self._client.publish(subject, payload)
+    async def _ask(self, request: bytes, replies: int) -> None:
+        self._missing = replies
+        self._done = self._loop.create_future()
+        await self._client.publish("request", request)
         await self._done
 
     async def _count(self, _: Any) -> None:
@@ -92,29 +88,11 @@ class NatsPeer:
     async def _await_echo(self) -> None:
         for _ in range(30):
             try:
-                return await asyncio.wait_for(self._ask("request", b"", replies=1), 1)
+                return await asyncio.wait_for(self._ask(bytes(1), replies=1), 1)
             except asyncio.TimeoutError:
                 continue
         raise TimeoutError("the NATS servers have not connected")
 
 
-@contextmanager
-def nats_pair() -> Iterator[NatsPeer]:
-    """Starts a cluster of two servers with default settings, and the echoing program."""
-    servers = [
-        subprocess.Popen(
-            ["/usr/sbin/nats-server", "--addr", "127.0.0.1", "--port", str(port), "--cluster_name", "bench",
-             "--cluster", f"nats://127.0.0.1:{own}", "--routes", f"nats://127.0.0.1:{other}"],
-            stderr=subprocess.DEVNULL)
-        for port, own, other in zip(CLIENT_PORTS, ROUTE_PORTS, reversed(ROUTE_PORTS))]
-    echo = multiprocessing.get_context("spawn").Process(target=serve, daemon=True)
-    try:
-        echo.start()
-        peer = NatsPeer(asyncio.new_event_loop())
-        yield peer
-        peer.close()
-    finally:
-        echo.kill()
-        for server in servers:
-            server.kill()
-            server.wait()
+if __name__ == "__main__":
+    asyncio.run(serve())

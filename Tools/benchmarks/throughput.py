@@ -4,7 +4,6 @@ Each round measures every row and its baseline, so that a change in the machine'
 """
 
 import json
-import os
 import statistics
 import subprocess
 import sys
@@ -17,18 +16,18 @@ CPU, ETHERNET = "processor time, both ends", ", Ethernet's size"
 ROWS = [
     ("1,452-byte datagrams, against ENet", BULK + ETHERNET, "ENet: " + BULK),
     ("1,452-byte datagrams, against the pipe", BULK + ETHERNET, PIPE + ETHERNET),
-    ("The same with AEGIS-256", "newer: " + BULK + ETHERNET + ", AEGIS-256", PIPE + ETHERNET),
+    ("The same with AEGIS-256", BULK + ETHERNET + ", AEGIS-256", PIPE + ETHERNET),
     ("65,488-byte datagrams, against the pipe", BULK, PIPE),
     ("The same with ChaCha20-Poly1305", BULK + ", ChaCha20", PIPE + ", ChaCha20"),
     *((f"{loss} % loss, against none", f"{loss} % lost, on loopback", BULK) for loss in (1, 5, 10, 20)),
     ("CPU s/GB at 1,452 bytes, against 65,488", CPU + ETHERNET, CPU),
-    ("The same with AEGIS-256, against AES-GCM", "newer: " + CPU + ETHERNET + ", AEGIS-256", CPU + ETHERNET),
+    ("The same with AEGIS-256, against AES-GCM", CPU + ETHERNET + ", AEGIS-256", CPU + ETHERNET),
 ]
 
 
-def figures(command: list[str], prefix: str = "", preload: str = "") -> dict[str, float]:
+def figures(command: list[str], prefix: str = "") -> dict[str, float]:
     """Runs a benchmark that prints rows as JSON, and returns their figures by name."""
-    output = subprocess.check_output(command, text=True, env={**os.environ, "LD_PRELOAD": preload})
+    output = subprocess.check_output(command, text=True)
     return {prefix + row["name"]: row["figure"] for row in map(json.loads, output.splitlines())}
 
 
@@ -37,8 +36,6 @@ def measure_round(huddle: str, enet: str) -> dict[str, float]:
     bulk = [huddle, "bench", "bulk", "--json", "--seconds", SECONDS]
     result = figures([enet, SECONDS], "ENet: ") | figures(bulk)
     result |= figures([huddle, "bench", "lossy", "--json", "--seconds", SECONDS])
-    if sodium := os.environ.get("HUDDLE_SODIUM"):
-        result |= figures(bulk, "newer: ", preload=sodium)
     return result
 
 
@@ -48,7 +45,7 @@ def main(huddle: str, enet: str) -> None:
     print(f"{'MB/s, unless noted':<44}{'Huddle':>8}{'Baseline':>10}{'Ratio':>7}  Range")
     for label, name, baseline in ROWS:
         if name not in rounds[0]:
-            print(f"{label:<44}needs HUDDLE_SODIUM, the path of libsodium 1.0.19 or later")
+            print(f"{label:<44}needs a program with libsodium 1.0.19 or later")
             continue
         ours, theirs = (statistics.median(each[key] for each in rounds) for key in (name, baseline))
         ratios = [each[name] / each[baseline] for each in rounds]
