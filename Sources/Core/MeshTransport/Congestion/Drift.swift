@@ -66,6 +66,8 @@ struct Drift: Sendable {
     private static let startLossPackets: Int = 100
     /// The share of lost packets from which the start takes a path for lossy.
     private static let lossyShare: Double = 0.02
+    /// The share of lost packets above which the start grows more slowly.
+    private static let floodShare: Double = 0.4
     /// The longest round trip of a path that counts as local.
     static let localRoundTrip: Double = 0.004
     /// With no more than this in flight, a connection counts as idle.
@@ -259,7 +261,13 @@ struct Drift: Sendable {
             // path, the overflow would take many round trips to repair.
             let delay: Double = (sample.roundTrip?.inSeconds ?? 0) - baseTime
             let isLossy: Bool = quietTally.share >= Self.lossyShare
-            if sample.isFull, !isLossy || delay <= startQueueLimit { size += gone }
+            // Lost packets count too, unless there are so many that a policer may be dropping them.
+            let isFlood: Bool =
+                round.tally.packets >= 2 * Self.initialPackets
+                && round.tally.share > Self.floodShare
+            if sample.isFull, !isLossy || delay <= startQueueLimit {
+                size += isFlood ? Double(sample.acknowledged) : gone
+            }
 
             // On a slow link, the queue would overflow long before the round ends.
             if sample.isFull, delay > max(baseTime, 0.03) { leaveStart() }
