@@ -3,7 +3,7 @@ import HuddleClient
 import MeshCrypto
 import MeshWire
 
-/// Programs that publish and subscribe, hang, disconnect and get replaced.
+/// Programs that publish, post and subscribe, and that hang, drain, disconnect and get replaced.
 final class MessageWorkload: Workload {
     /// One request, whose messages are the numbers in `range`.
     private final class Batch {
@@ -47,12 +47,14 @@ final class MessageWorkload: Workload {
         /// Until when its last gap event holds; that is until the next message.
         var gapUntil: Duration?
         var isInGap: Bool = false
+        /// Once it drains, the batches that had been answered by then.
+        var backlog: [Batch]?
 
         init(_ program: Program, _ topic: Topic) {
             (self.program, self.topic) = (program, topic)
         }
 
-        var isOpen: Bool { closedAt == nil && program.isActive }
+        var isOpen: Bool { closedAt == nil && backlog == nil && program.isActive }
     }
 
     private struct Topic: Equatable { let (session, channel): (String, String) }
@@ -62,7 +64,7 @@ final class MessageWorkload: Workload {
     /// How long a silent member may delay the response to the others.
     private let haltLimit: Duration
     private let topics: [Topic]
-    private var publishers: [(program: Program, topic: Topic)] = []
+    private var publishers: [(program: Program, topic: Topic, posts: Bool)] = []
     private var subscribers: [Subscriber] = []
     private var batches: [Batch] = []
     /// The index of each message's batch.
@@ -100,10 +102,12 @@ final class MessageWorkload: Workload {
         if ledger.happens(running.isEmpty ? 0.05 : 0.004), let topic = ledger.pick(topics),
             let program = machine.connect("publisher")
         {
-            publishers.append((program, topic))
+            // A post has no receipts, which the checks of a named session need.
+            publishers.append((program, topic, topic.session == "room" && ledger.happens(0.4)))
         }
-        for (program, topic) in running where ledger.happens(0.25) && program.unansweredCount < 32 {
-            await publish(with: program, on: topic)
+        for (program, topic, posts) in running
+        where ledger.happens(0.25) && program.unansweredCount < 32 {
+            await publish(with: program, on: topic, isPost: posts)
             if ledger.happens(0.005) { program.close() }
         }
         publishOnce(on: machine)
@@ -223,6 +227,7 @@ final class MessageWorkload: Workload {
             }
         }
         program.onEvent = { [self] kind, _ in
+            if kind == "drained" { checkBacklog(of: subscriber) }
             if kind == "gap" { subscriber.isInGap = true } else { close(subscriber) }
         }
         program.onMessage = { [self] in receive($0, at: subscriber) }
@@ -246,8 +251,34 @@ final class MessageWorkload: Workload {
         reader.ask("messages.ack", ["subscription": 1, "count": 1])
     }
 
-    /// Closes a subscriber or makes it hang; a successor may start while it does.
+    /// Checks that a drained subscriber has what was sent to it before, unless a fault came between.
+    private func checkBacklog(of subscriber: Subscriber) {
+        let machine: Machine = subscriber.program.stay.machine
+        for batch in subscriber.backlog ?? [] {
+            let origin: Machine = batch.program.stay.machine
+            guard let openedAt = subscriber.openedAt, openedAt < batch.time, origin !== machine,
+                batch.audience.contains(machine.key), !batch.outsiders.contains(machine.key),
+                max(origin.calmFrom, machine.calmFrom) <= batch.time
+            else { continue }
+            ledger.require(
+                batch.range.allSatisfy(subscriber.received.contains),
+                .subscriptions,
+                "\(subscriber.program.name) was drained without \(describe(batch))"
+            )
+        }
+    }
+
+    private func drain(_ subscriber: Subscriber) {
+        subscriber.backlog = batches.filter {
+            $0.topic == subscriber.topic && $0.topic.session == "room" && $0.isAnswered
+                && !$0.isRefused
+        }
+        subscriber.program.ask("messages.drain", ["subscription": 1])
+    }
+
+    /// Closes or drains a subscriber, or makes it hang; a successor may start while it does.
     private func disturb(_ subscriber: Subscriber) {
+        if subscriber.openedAt != nil, ledger.happens(0.25) { return drain(subscriber) }
         guard subscriber.hungUntil == nil, ledger.happens(0.7) else { return close(subscriber) }
         ledger.note("\(subscriber.program.name) hangs")
         (subscriber.program.isHung, subscriber.hungUntil) = (
@@ -263,7 +294,7 @@ final class MessageWorkload: Workload {
 
     // MARK: Publishers
 
-    private func publish(with program: Program, on topic: Topic) async {
+    private func publish(with program: Program, on topic: Topic, isPost: Bool) async {
         let machine: Machine = program.stay.machine
         let target: NodeID? =
             ledger.happens(0.2) ? ledger.pick(machines.filter { $0 !== machine })?.key : nil
@@ -273,7 +304,9 @@ final class MessageWorkload: Workload {
             on: topic,
             batchIndices.count..<batchIndices.count + ledger.number(in: 1...3),
             at: ledger.now,
-            level: ledger.pick(["accepted", "delivered", "processed", "processed"]) ?? "",
+            level: isPost
+                ? "delivered"
+                : ledger.pick(["accepted", "delivered", "processed", "processed"]) ?? "",
             audience: target.map { [$0] } ?? known,
             isAddressed: target != nil
         )
@@ -287,11 +320,12 @@ final class MessageWorkload: Workload {
             batch.level != "accepted" || topic.session != "room" && target == nil
         let fields: KeyValuePairs<String, JSON?> = [
             "session": .string(topic.session), "channel": .string(topic.channel),
-            "confirm": .string(batch.level), "to": target.map { [.string($0.fingerprint)] },
-            "receipts": .bool(wantsReceipts),
+            "to": target.map { [.string($0.fingerprint)] },
+            "confirm": isPost ? .none : .string(batch.level),
+            "receipts": isPost ? .none : .bool(wantsReceipts),
         ]
         let payloads: [[UInt8]] = batch.range.map { Array("\($0)".utf8) }
-        let id: Int64 = program.ask("messages.publish", fields, payloads: payloads) { [self] in
+        let conclude: (Program.Answer) -> Void = { [self] in
             batch.isAnswered = true
             if case .success(let body) = $0 {
                 record(body, of: batch)
@@ -300,6 +334,10 @@ final class MessageWorkload: Workload {
                 batch.isRefused = true
             }
         }
+        let id: Int64 =
+            isPost
+            ? program.post(fields, payloads: payloads, then: conclude)
+            : program.ask("messages.publish", fields, payloads: payloads, then: conclude)
         requests["\(program.name) \(id)"] = batch
         program.onEvent = { [self, name = program.name] _, event in
             guard let batch = requests["\(name) \(event["request"] ?? .null)"] else { return }

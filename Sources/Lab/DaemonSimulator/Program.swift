@@ -35,6 +35,7 @@ final class Program {
     private var unsent: [ClientRequest] = []
     private var waiting: [Int64: (operation: String, then: (Answer) -> Void)] = [:]
     private var lastID: Int64 = 0
+    private var postedCount: Int64 = 0
     private var isClosing: Bool = false
 
     init(_ name: String, in stay: Stay, of daemon: Daemon, ledger: Ledger) {
@@ -56,16 +57,40 @@ final class Program {
         then: @escaping (Answer) -> Void = { _ in }
     ) -> Int64 {
         lastID += 1
-        let head: [JSON.Member] = [.init("op", .string(operation)), .init("id", .integer(lastID))]
+        enqueue(operation, id: lastID, fields, payloads: payloads, then: then)
+        return lastID
+    }
+
+    /// Queues a post, and returns its `id`.
+    ///
+    /// A program either posts or asks, because the two are numbered differently.
+    func post(
+        _ fields: KeyValuePairs<String, JSON?>,
+        payloads: [[UInt8]],
+        then: @escaping (Answer) -> Void
+    ) -> Int64 {
+        assert(lastID == 0)
+        defer { postedCount += Int64(payloads.count) }
+        enqueue("messages.post", id: postedCount, fields, payloads: payloads, then: then)
+        return postedCount
+    }
+
+    private func enqueue(
+        _ operation: String,
+        id: Int64,
+        _ fields: KeyValuePairs<String, JSON?>,
+        payloads: [[UInt8]],
+        then: @escaping (Answer) -> Void
+    ) {
+        let head: [JSON.Member] = [.init("op", .string(operation)), .init("id", .integer(id))]
         let request: JSON = .object(head + (JSON.record(fields).members ?? []))
         ledger.note("\(name) → \(request) \(payloads.map { String(decoding: $0, as: UTF8.self) })")
         do {
             unsent.append(try RequestTable.decode(request, line: [], payloads: payloads))
-            waiting[lastID] = (operation, then)
+            waiting[id] = (operation, then)
         } catch {
             then(.failure(error))
         }
-        return lastID
     }
 
     /// Disconnects at the end of this step, without reading any more.
@@ -78,18 +103,21 @@ final class Program {
         for item in output {
             switch item {
             case .response(let tag, let body):
-                answer(tag, .success(body.map { JSON(encoding: $0) } ?? [:]))
+                answer(tag.number, .success(body.map { JSON(encoding: $0) } ?? [:]))
             case .reply(let tag, let message):
                 answer(
-                    tag,
+                    tag.number,
                     .success(["text": .string(String(decoding: message.payload, as: UTF8.self))])
                 )
-            case .failure(let tag, let failure): answer(tag, .failure(failure))
+            case .failure(let tag, let failure): answer(tag.number, .failure(failure))
             case .event(let kind, let body):
                 let json: JSON = JSON(encoding: body)
                 ledger.note("\(name) ← \(kind) \(json)")
                 onEvent(kind.rawValue, json)
-            case .posted: preconditionFailure("simulated programs publish, and never post")
+            case .posted(let count, let pending, _):
+                for id in waiting.keys.sorted() where id < count && !pending.contains(Int(id)) {
+                    answer(id, .success([:]))
+                }
             case .messages(let messages, _): messages.forEach(onMessage)
             }
         }
@@ -127,8 +155,7 @@ final class Program {
         for request in requests { client.submit(request) }
     }
 
-    private func answer(_ tag: RequestTag, _ answer: Answer) {
-        let id: Int64 = tag.id?.whole ?? 0
+    private func answer(_ id: Int64, _ answer: Answer) {
         let request = waiting.removeValue(forKey: id)
         ledger.note("\(name) ← \(id): \(answer)")
         ledger.require(request != nil, .outcomes, "request \(id) of \(name) has two responses")
@@ -142,4 +169,8 @@ final class Program {
         }
         request?.then(answer)
     }
+}
+
+extension RequestTag {
+    fileprivate var number: Int64 { id?.whole ?? 0 }
 }
