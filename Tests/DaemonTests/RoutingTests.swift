@@ -118,6 +118,58 @@ import Testing
         }
     }
 
+    @Test(
+        "a drained subscription gets what waits on its publisher's node",
+        arguments: [false, true]
+    )
+    func drain(isPrefix: Bool) async throws {
+        try await Cluster.room(of: 3) { cluster in
+            let (worker, isDrained) = try await Self.stalledWorker(isPrefix: isPrefix, in: cluster)
+            worker.program.ask("messages.drain", ["subscription": 1])
+            try await cluster.run(for: .seconds(3))
+            worker.program.isHung = false
+            try await cluster.run(for: .seconds(5))
+            #expect(worker.texts.map { Int($0.prefix(3)) } == Array(100..<400) && isDrained())
+        }
+    }
+
+    @Test("a drain does not wait for a publisher that is cut off")
+    func drainBehindPartition() async throws {
+        try await Cluster.room(of: 3) { cluster in
+            let (worker, isDrained) = try await Self.stalledWorker(isPrefix: false, in: cluster)
+            cluster.isolate(0)
+            worker.program.ask("messages.drain", ["subscription": 1])
+            worker.program.isHung = false
+            try await cluster.run(for: .seconds(5))
+            #expect(worker.texts.count < 300 && isDrained())
+        }
+    }
+
+    /// Returns a subscriber that has stopped reading, with more jobs than its node takes.
+    private static func stalledWorker(
+        isPrefix: Bool,
+        in cluster: Cluster
+    ) async throws -> (worker: Inbox, isDrained: () -> Bool) {
+        let publisher = try cluster.program(on: 0)
+        let worker = try await Inbox(
+            on: 1,
+            of: cluster,
+            ["channel": "c", "prefix": .bool(isPrefix)]
+        )
+        var isDrained = false
+        worker.program.onEvent = { kind, _ in isDrained = isDrained || kind == "drained" }
+        worker.program.isHung = true
+        for number in 100..<400 {
+            let job = "\(number)" + String(repeating: " ", count: 10_000)
+            try await cluster.ask(
+                publisher,
+                "messages.publish",
+                ["channel": "c", "text": .string(job), "confirm": "accepted"]
+            )
+        }
+        return (worker, { isDrained })
+    }
+
     @Test("a Swift program is sent a channel while it has a reader") func swiftReader() async throws
     {
         try await Cluster.room(of: 2) { cluster in

@@ -107,6 +107,8 @@ import Testing
         let samples: [InterestMessage] = [
             .query(300, lacksSet: true), .acknowledgment(serial: 1 << 40),
             .update(.init(serial: 2, isReset: true, confirmed: 1, changes: [change, change])),
+            .poll(7, interest("a/", isPrefix: true), serial: 300),
+            .backlog(.init(request: 7, serial: 300, isFlushed: true)),
         ]
         var generator = SeededGenerator(seed: 23)
         for sample in samples {

@@ -54,8 +54,10 @@ def test_only_a_post_that_fails_has_a_response(mesh):
     b'{"op":"messages.post","channel":"c"}\n' + struct.pack("<II", 1, (16 << 20) - 16),
     b'{"op":"messages.post","channel":"c"}\n' + struct.pack("<III", 2, 2**32 - 1, 2**32 - 1),
     b'{"op":"messages.post",}\n',
+    b'{"op":"messages.publish","length":-1}', b'{"op":"messages.publish","length":99999999}',
+    b'{"op":"messages.publish","length":14,}',
 ])
-def test_a_batch_of_unknown_size_is_never_taken_for_requests(mesh, start):
+def test_a_payload_of_unknown_size_is_never_taken_for_requests(mesh, start):
     ada, = mesh.start("ada")
     client = RawClient(ada)
     client.socket.sendall(start + b'\n{"op":"values.set","key":"k","value":"v"}\n')

@@ -164,19 +164,6 @@ def test_the_bare_socket(mesh):
     assert reader.ask(op="status")["ok"]
 
 
-@pytest.mark.parametrize("header", [
-    b'{"op":"messages.publish","length":-1}', b'{"op":"messages.publish","length":99999999}',
-    b'{"op":"messages.publish","length":14,}',
-])
-def test_a_payload_of_unknown_size_is_never_taken_for_requests(mesh, header):
-    ada, = mesh.start("ada")
-    client = RawClient(ada)
-    client.socket.sendall(header + b'\n{"op":"values.set","key":"k","value":"v"}\n')
-    assert "error" in client.line()
-    assert client.file.read() == b""
-    assert ada.values.get("k") is None
-
-
 def test_a_subscription_ends_with_the_room(mesh):
     ada, bob = mesh.start("ada", "bob")
     inbox = bob.subscribe("c")

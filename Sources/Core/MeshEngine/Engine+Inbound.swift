@@ -105,7 +105,13 @@ extension Engine {
         case .received(let message) where message.channel == ConsensusLane.channel:
             guard message.bytes.first ?? 0 < InterestMessage.firstType else {
                 guard links[peer] != nil else { return }
-                interests.receive(message.bytes, from: peer, endpoint: &endpoint, now: now)
+                interests.receive(
+                    message.bytes,
+                    from: peer,
+                    messaging: messaging,
+                    endpoint: &endpoint,
+                    now: now
+                )
                 return advanceInterests(now: now)
             }
             guard message.bytes.first ?? 0 < RosterMessage.firstType else {

@@ -46,6 +46,20 @@ package final class Messaging {
         }
     }
 
+    /// Whether a node has admitted the batches up to `serial` on some of the application's channels, or they have failed.
+    package func isFlushed(
+        through serial: UInt64,
+        to node: NodeID,
+        in session: SessionID,
+        where isSelected: (Channel) -> Bool
+    ) -> Bool {
+        outbox.streams.allSatisfy {
+            $0.isFlushed(through: serial) || $0.process.nodeID != node
+                || $0.header.session != session || $0.header.flow.channel.kind != .application
+                || !isSelected($0.header.flow.channel)
+        }
+    }
+
     /// Returns the recipients that have not confirmed a send, and whether any of it has left this node.
     package func progress(of request: RequestID) -> (unconfirmed: Set<ParticipantID>, hasLeft: Bool)
     {

@@ -1,3 +1,4 @@
+import MeshEngine
 import MeshMessaging
 import MeshTransport
 import MeshWire
@@ -21,6 +22,10 @@ package struct ChannelSelector: Sendable {
         guard isPrefix else { return channel.elementsEqual(name.utf8) }
         return channel.starts(with: name.utf8)
             && !Publication.isInternal(channel)
+    }
+
+    func interest(in session: SessionID) -> Interest {
+        Interest(session: session, name: name.utf8, isPrefix: isPrefix)
     }
 
     func matches(_ channel: Channel) -> Bool {
@@ -114,5 +119,10 @@ extension Session {
     /// Begins to read channels for a client; `isAnnounced` unless a publisher in reach may not know of that yet.
     package func feeds(for selector: ChannelSelector) async -> (feeds: FeedSet, isAnnounced: Bool) {
         await handle.perform { await $0.inbox.open(selector) }
+    }
+
+    /// Seals the feeds once they have what the publishers in reach have queued for them until now.
+    package func drain(_ feeds: FeedSet) async {
+        await handle.perform { await $0.inbox.drain(feeds) }
     }
 }

@@ -89,18 +89,22 @@ final class SessionInbox {
         return (set, await announce(set.interest, selector))
     }
 
+    /// A publisher's queue can hold megabytes for a slow reader, which no later subscriber would get.
+    func drain(_ set: FeedSet) async {
+        set.interest.withdraw()
+        _ = await session.port.perform {
+            .interest(.flush($0, set.selector.interest(in: session.id)))
+        }
+        set.seal()
+    }
+
     @discardableResult
     private func announce(_ interest: DeclaredInterest, _ selector: ChannelSelector) async -> Bool {
         // Nothing is published on a name that is too long, and the daemons' own channels are never filtered.
         guard !session.isOver, selector.name.utf8.count <= Channel.nameLimit,
             !Publication.isInternal(selector.name)
         else { return true }
-        let wanted: Interest = Interest(
-            session: session.id,
-            name: selector.name.utf8,
-            isPrefix: selector.isPrefix
-        )
-        return await interest.announce(wanted, on: session.port)
+        return await interest.announce(selector.interest(in: session.id), on: session.port)
     }
 
     func subscribeToFailures() -> MailboxSequence<MessengerError> { failures.broadcast.subscribe() }

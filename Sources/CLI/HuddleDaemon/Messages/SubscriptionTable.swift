@@ -12,6 +12,7 @@ actor SubscriptionTable: LoopActor {
         let request: MessageRequest.Source
         let start: Instant
         let output: SubscriptionOutput
+        var session: Session
         var feeds: FeedSet
         var task: Task<Void, Never>?
         var publishers: KnownPublishers = KnownPublishers()
@@ -20,10 +21,11 @@ actor SubscriptionTable: LoopActor {
         /// Whether it takes no more messages, and ends after its backlog.
         var isDraining: Bool = false
 
-        init(number: Int, request: MessageRequest.Source, feeds: FeedSet, client: Client) {
+        init(number: Int, request: MessageRequest.Source, use: Use, client: Client) {
             self.number = number
             self.request = request
-            self.feeds = feeds
+            session = use.session
+            feeds = use.reader.feeds
             start = client.loop.now
             output = SubscriptionOutput(number: number, request: request, client: client)
         }
@@ -97,8 +99,8 @@ actor SubscriptionTable: LoopActor {
     }
 
     private func drain(_ entry: Entry) {
-        entry.isDraining = true
-        entry.feeds.seal()
+        guard !exchange(&entry.isDraining, with: true) else { return }
+        Task { [session = entry.session, feeds = entry.feeds] in await session.drain(feeds) }
         guard let inbox = entry.local?.inbox else { return }
         bus.assumeIsolated { $0.remove(inbox) }
         inbox.assumeIsolated { $0.wake() }
@@ -120,7 +122,7 @@ actor SubscriptionTable: LoopActor {
             let entry: Entry = Entry(
                 number: lastNumber,
                 request: source,
-                feeds: use.reader.feeds,
+                use: use,
                 client: client
             )
             entries[entry.number] = entry
@@ -157,10 +159,9 @@ actor SubscriptionTable: LoopActor {
     /// Pushes messages until the subscription ends; it goes on if a partition has only interrupted the session.
     private func serve(_ number: Int, in first: Session) async {
         guard let entry = entries[number] else { return await sessions.leases.release(first) }
-        var session: Session = first
         while true {
-            let end: GroupSessionError? = await push(entry, in: session)
-            await sessions.leases.release(session)
+            let end: GroupSessionError? = await push(entry, in: entry.session)
+            await sessions.leases.release(entry.session)
             if Task.isCancelled { return }
             if entry.isDraining { return await finishDraining(entry) }
             guard end?.isInterruption == true, let use = await reattach(to: entry.request) else {
@@ -172,7 +173,7 @@ actor SubscriptionTable: LoopActor {
             }
             exchange(&entry.feeds, with: use.reader.feeds).close()
             if entry.isDraining { entry.feeds.seal() }
-            session = use.session
+            entry.session = use.session
             await entry.output.announceGap()
         }
         let failure: ControlFailure = await node.endOfSessionFailure

@@ -52,7 +52,7 @@ class Subscription:
         return message
 
     def drain(self) -> None:
-        """Takes no more messages; iteration ends after those that the node has queued already.
+        """Takes no more messages; iteration ends after those that were sent to it already.
 
         `receive` then raises `HuddleError` with the code "drained". Any thread or signal handler may call it.
         """

@@ -27,6 +27,8 @@ package enum InterestCommand: Sendable {
     case remove(RequestID)
     /// Asks the peers whose interests are not known for certain. Answered by `interestsSettled`.
     case refresh(RequestID)
+    /// Answered by `interestsSettled` once the matching messages that peers in reach have queued are here.
+    case flush(RequestID, Interest)
 }
 
 /// The interests of one peer.

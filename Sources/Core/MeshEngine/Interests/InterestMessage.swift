@@ -19,6 +19,14 @@ enum InterestMessage: Equatable {
         let changes: [Change]
     }
 
+    struct Backlog: Equatable {
+        let request: RequestID
+        /// The publisher's newest batch when it was first polled.
+        let serial: UInt64
+        /// Whether the batches up to that one have arrived or failed.
+        let isFlushed: Bool
+    }
+
     /// The lowest first byte of these messages, which is above those of the roster.
     static let firstType: UInt8 = 0xf8
     /// The most changes in an update, which keeps it below 64 KiB.
@@ -30,6 +38,9 @@ enum InterestMessage: Equatable {
     case query(UInt64, lacksSet: Bool)
     case update(Update)
     case acknowledgment(serial: UInt64)
+    /// Asks for a ``Backlog``, of the batches up to a serial number or, if that is zero, up to now.
+    case poll(RequestID, Interest, serial: UInt64)
+    case backlog(Backlog)
 
     init(decoding bytes: [UInt8]) throws(WireError) {
         var reader: ByteReader = ByteReader(bytes.raw)
@@ -42,17 +53,23 @@ enum InterestMessage: Equatable {
             let confirmed: UInt64 = try reader.readVariable()
             var changes: [Update.Change] = []
             for _ in 0..<(try reader.readCount(limit: Self.changeLimit)) {
-                let interest: Interest = Interest(
-                    session: try reader.read(),
-                    name: try reader.readBlob(limit: Channel.nameLimit),
-                    isPrefix: try reader.readFlag()
-                )
+                let interest: Interest = try Interest(from: &reader)
                 changes.append(Update.Change(interest: interest, isPresent: try reader.readFlag()))
             }
             self = .update(
                 Update(serial: number, isReset: isReset, confirmed: confirmed, changes: changes)
             )
         case Self.firstType + 2: self = .acknowledgment(serial: number)
+        case Self.firstType + 3:
+            self = .poll(number, try Interest(from: &reader), serial: try reader.readVariable())
+        case Self.firstType + 4:
+            self = .backlog(
+                Backlog(
+                    request: number,
+                    serial: try reader.readVariable(),
+                    isFlushed: try reader.readFlag()
+                )
+            )
         default: throw .unknownType(type, at: 0)
         }
         try reader.finish()
@@ -72,15 +89,39 @@ enum InterestMessage: Equatable {
             writer.writeVariable(update.confirmed)
             writer.writeCount(update.changes.count)
             for change in update.changes {
-                writer.write(change.interest.session)
-                writer.writeBlob(change.interest.name)
-                writer.write(flag: change.interest.isPrefix)
+                change.interest.write(to: &writer)
                 writer.write(flag: change.isPresent)
             }
         case .acknowledgment(let serial):
             writer.write(Self.firstType + 2)
             writer.writeVariable(serial)
+        case .poll(let request, let interest, let serial):
+            writer.write(Self.firstType + 3)
+            writer.writeVariable(request)
+            interest.write(to: &writer)
+            writer.writeVariable(serial)
+        case .backlog(let backlog):
+            writer.write(Self.firstType + 4)
+            writer.writeVariable(backlog.request)
+            writer.writeVariable(backlog.serial)
+            writer.write(flag: backlog.isFlushed)
         }
         return writer.bytes
+    }
+}
+
+extension Interest {
+    fileprivate init(from reader: inout ByteReader) throws(WireError) {
+        self.init(
+            session: try reader.read(),
+            name: try reader.readBlob(limit: Channel.nameLimit),
+            isPrefix: try reader.readFlag()
+        )
+    }
+
+    fileprivate func write(to writer: inout ByteWriter) {
+        writer.write(session)
+        writer.writeBlob(name)
+        writer.write(flag: isPrefix)
     }
 }

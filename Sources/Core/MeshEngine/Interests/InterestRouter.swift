@@ -11,6 +11,7 @@ struct InterestRouter: Sendable {
 
     private(set) var own: InterestAdvertiser = InterestAdvertiser()
     private(set) var peers: PeerInterests = PeerInterests()
+    private var backlogs: BacklogTracker = BacklogTracker()
     /// The other members of the view.
     private var members: [ProcessID] = []
     private var viewChangedAt: Instant = .distantPast
@@ -33,12 +34,15 @@ struct InterestRouter: Sendable {
         peers.forget(node)
         // An update from before must not pass for the answer to the next query.
         peers.invalidate()
-        if !isResumed { own.forget(node) }
+        guard !isResumed else { return }
+        own.forget(node)
+        backlogs.forget(node)
     }
 
     mutating func didDisconnect(_ node: NodeID) {
         peers.forget(node)
         own.forget(node)
+        backlogs.forget(node)
     }
 
     /// Returns whether a refresh would ask anybody.
@@ -62,12 +66,15 @@ struct InterestRouter: Sendable {
                 Self.send(query, to: process.nodeID, endpoint: &endpoint, now: now)
             }
             refreshes.append((request, now + Self.refreshTimeout + roundTrip * 2))
+        case .flush(let request, let interest):
+            backlogs.begin(request, for: interest, at: links.map(\.process.nodeID))
         }
     }
 
     mutating func receive(
         _ bytes: [UInt8],
         from node: NodeID,
+        messaging: Messaging,
         endpoint: inout Endpoint,
         now: Instant
     ) {
@@ -83,26 +90,38 @@ struct InterestRouter: Sendable {
                 endpoint: &endpoint,
                 now: now
             )
+        case .poll(let request, let interest, let known):
+            let serial: UInt64 = known == 0 ? messaging.serial : known
+            let backlog: InterestMessage.Backlog = InterestMessage.Backlog(
+                request: request,
+                serial: serial,
+                isFlushed: messaging.isFlushed(through: serial, to: node, in: interest.session) {
+                    interest.matches($0.name.utf8)
+                }
+            )
+            Self.send(.backlog(backlog), to: node, endpoint: &endpoint, now: now)
+        case .backlog(let backlog): backlogs.receive(backlog, from: node, now: now)
         case nil: break
         }
     }
 
     /// Sends the updates that are due, and answers the commands that are done.
     mutating func advance(endpoint: inout Endpoint, now: Instant, into events: EngineEvents) {
-        for (node, message) in own.takeMessages(now: now) {
+        for (node, message) in own.takeMessages(now: now) + backlogs.takeMessages(now: now) {
             Self.send(message, to: node, endpoint: &endpoint, now: now)
         }
         let since: Instant = now - detectionMargin
         let isViewNew: Bool = viewChangedAt > since
-        let settled: [(request: RequestID, isKnown: Bool)] = own.takeSettled(
-            isInReach: { [members] node in
-                isViewNew || members.contains { $0.nodeID == node }
-                    || endpoint.lastHeard(of: node) ?? .distantPast > since
-            },
-            now: now
-        )
-        for (request, isKnown) in settled {
+        let view: [ProcessID] = members
+        func isInReach(_ node: NodeID) -> Bool {
+            isViewNew || view.contains { $0.nodeID == node }
+                || endpoint.lastHeard(of: node) ?? .distantPast > since
+        }
+        for (request, isKnown) in own.takeSettled(isInReach: isInReach, now: now) {
             events.append(.interestsSettled(request, isComplete: isKnown))
+        }
+        for request in backlogs.takeFinished(isInReach: isInReach) {
+            events.append(.interestsSettled(request, isComplete: true))
         }
         guard !refreshes.isEmpty else { return }
         let isComplete: Bool = members.allSatisfy { peers.current(of: $0) != nil }
@@ -113,7 +132,10 @@ struct InterestRouter: Sendable {
     }
 
     func deadline(now: Instant) -> Instant? {
-        earliest(own.deadline(now: now), refreshes.lazy.map(\.deadline).min())
+        earliest(
+            earliest(own.deadline(now: now), backlogs.deadline(now: now)),
+            refreshes.lazy.map(\.deadline).min()
+        )
     }
 
     private func dueForQuery(links: [Link], now: Instant) -> [ProcessID] {

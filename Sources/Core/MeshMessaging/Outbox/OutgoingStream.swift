@@ -78,7 +78,9 @@ final class OutgoingStream {
     /// Whether all batches up to `serial` were admitted or have failed.
     func isFlushed(through serial: UInt64) -> Bool {
         guard inFlight.isEmpty else { return inFlight[0].serial > serial }
-        return waiting.isEmpty || waiting[0].send.parts[0].serial > serial
+        // A finished send has no parts, and its delivery waits here until the stream has credit again.
+        let next: Int? = waiting.indices.first { !waiting[$0].isFinished }
+        return next.map { waiting[$0].send.parts[0].serial > serial } ?? true
     }
 
     /// Whether the stream has a transport channel that it can give up without losing anything.

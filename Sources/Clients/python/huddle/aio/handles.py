@@ -81,7 +81,7 @@ class Subscription(Handle):
         return self._inbox.skipped
 
     def drain(self) -> None:
-        """Takes no more messages; iteration ends after those that the node has queued already."""
+        """Takes no more messages; iteration ends after those that were sent to it already."""
         self._inbox.drain()
 
     async def receive(self, timeout: float | None = None) -> Message:
