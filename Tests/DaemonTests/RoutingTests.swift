@@ -124,24 +124,34 @@ import Testing
     )
     func drain(isPrefix: Bool) async throws {
         try await Cluster.room(of: 3) { cluster in
-            let (worker, isDrained) = try await Self.stalledWorker(isPrefix: isPrefix, in: cluster)
+            let (worker, accepted, isDrained) = try await Self.stalledWorker(
+                isPrefix: isPrefix,
+                in: cluster
+            )
             worker.program.ask("messages.drain", ["subscription": 1])
             try await cluster.run(for: .seconds(3))
             worker.program.isHung = false
             try await cluster.run(for: .seconds(5))
-            #expect(worker.texts.map { Int($0.prefix(3)) } == Array(100..<400) && isDrained())
+            #expect(
+                worker.texts.prefix(accepted).map { Int($0.prefix(4)) }
+                    == Array((1000...).prefix(accepted))
+            )
+            #expect(isDrained())
         }
     }
 
     @Test("a drain does not wait for a publisher that is cut off")
     func drainBehindPartition() async throws {
         try await Cluster.room(of: 3) { cluster in
-            let (worker, isDrained) = try await Self.stalledWorker(isPrefix: false, in: cluster)
+            let (worker, accepted, isDrained) = try await Self.stalledWorker(
+                isPrefix: false,
+                in: cluster
+            )
             cluster.isolate(0)
             worker.program.ask("messages.drain", ["subscription": 1])
             worker.program.isHung = false
             try await cluster.run(for: .seconds(5))
-            #expect(worker.texts.count < 300 && isDrained())
+            #expect(worker.texts.count < accepted && isDrained())
         }
     }
 
@@ -149,7 +159,7 @@ import Testing
     private static func stalledWorker(
         isPrefix: Bool,
         in cluster: Cluster
-    ) async throws -> (worker: Inbox, isDrained: () -> Bool) {
+    ) async throws -> (worker: Inbox, accepted: Int, isDrained: () -> Bool) {
         let publisher = try cluster.program(on: 0)
         let worker = try await Inbox(
             on: 1,
@@ -159,15 +169,19 @@ import Testing
         var isDrained = false
         worker.program.onEvent = { kind, _ in isDrained = isDrained || kind == "drained" }
         worker.program.isHung = true
-        for number in 100..<400 {
-            let job = "\(number)" + String(repeating: " ", count: 10_000)
-            try await cluster.ask(
-                publisher,
-                "messages.publish",
-                ["channel": "c", "text": .string(job), "confirm": "accepted"]
-            )
+        var accepted = 0
+        for start in stride(from: 0, to: 2000, by: 20) where start == accepted {
+            for number in start..<start + 20 {
+                let job = "\(1000 + number)" + String(repeating: " ", count: 20_000)
+                publisher.ask(
+                    "messages.publish",
+                    ["channel": "c", "text": .string(job), "confirm": "accepted"]
+                ) { _ in accepted += 1 }
+            }
+            try await cluster.run(for: .seconds(1)) { accepted == start + 20 }
         }
-        return (worker, { isDrained })
+        try #require((20..<2000).contains(accepted))
+        return (worker, accepted, { isDrained })
     }
 
     @Test("a Swift program is sent a channel while it has a reader") func swiftReader() async throws
