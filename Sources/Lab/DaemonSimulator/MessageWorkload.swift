@@ -14,6 +14,7 @@ final class MessageWorkload: Workload {
         /// The members that its node knew, or the one that it is addressed to.
         let audience: [NodeID]
         let isAddressed: Bool
+        var isPost: Bool = false
         var (isAnswered, isRefused): (Bool, Bool) = (false, false)
         /// The last word on each recipient, by fingerprint.
         var outcomes: [String: String] = [:]
@@ -310,6 +311,7 @@ final class MessageWorkload: Workload {
             audience: target.map { [$0] } ?? known,
             isAddressed: target != nil
         )
+        batch.isPost = isPost
         batch.outsiders = await machine.presentMembers(outside: topic.session)
         batchIndices += batch.range.map { _ in batches.count }
         batches.append(batch)
@@ -352,6 +354,8 @@ final class MessageWorkload: Workload {
             let (key, outcome): (String, String) = (
                 entry["fingerprint"]?.text ?? "", entry["outcome"]?.text ?? ""
             )
+            // Only a failure follows for a post, so silence counts as a receipt.
+            guard !batch.isPost || outcome != "pending" else { continue }
             let former: String? = batch.outcomes.updateValue(outcome, forKey: key)
             ledger.require(
                 former ?? "pending" == "pending",

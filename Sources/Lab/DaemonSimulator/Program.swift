@@ -36,6 +36,8 @@ final class Program {
     private var waiting: [Int64: (operation: String, then: (Answer) -> Void)] = [:]
     private var lastID: Int64 = 0
     private var postedCount: Int64 = 0
+    /// The answered posts that still wait for a silent member.
+    private var queuedPosts: Int = 0
     private var isClosing: Bool = false
 
     init(_ name: String, in stay: Stay, of daemon: Daemon, ledger: Ledger) {
@@ -114,7 +116,8 @@ final class Program {
                 let json: JSON = JSON(encoding: body)
                 ledger.note("\(name) ← \(kind) \(json)")
                 onEvent(kind.rawValue, json)
-            case .posted(let count, let pending, _):
+            case .posted(let count, let pending, let queued):
+                queuedPosts = queued
                 for id in waiting.keys.sorted() where id < count && !pending.contains(Int(id)) {
                     answer(id, .success([:]))
                 }
@@ -143,6 +146,7 @@ final class Program {
     /// Checks that every request has had its response.
     func finish() {
         guard !isClosed, !isClosing, !isHung else { return }
+        ledger.require(queuedPosts == 0, .outcomes, "posts of \(name) are queued for ever")
         let first: Int64? = waiting.keys.min()
         ledger.require(
             first == nil,
