@@ -150,12 +150,14 @@ final class MessageWorkload: Workload {
         let readers: [Subscriber] = subscribers.filter {
             $0.topic == batch.topic && $0.program.stay.machine !== publisher
         }
+        // A post has no receipts, so it takes a member that it has never heard from for a reader.
+        let isUnread: Bool = readers.isEmpty && (!batch.isPost || calm.count == machines.count)
         // The stream may wait for its only reader, or for a slow one.
         let hasListener: Bool =
             readers.contains { reader in
                 reader.isOpen && reader.openedAt ?? batch.time < batch.time
                     && calm.contains { $0 === reader.program.stay.machine }
-            } || readers.isEmpty && calm.contains { $0 !== publisher }
+            } || isUnread && calm.contains { $0 !== publisher }
         return batch.isAddressed || batch.topic.session != "room" || !hasListener
             || publisher.calmFrom > batch.time || lastHang >= batch.time
     }
