@@ -89,7 +89,6 @@ has_package() {
     libsystemd-dev) [ -e /usr/include/systemd/sd-bus.h ] ;;
     python3-dbus) /usr/bin/python3 -c 'import dbus' 2>/dev/null ;;
     python3-gi) /usr/bin/python3 -c 'import gi' 2>/dev/null ;;
-    python3-etcd3) /usr/bin/python3 -c 'import etcd3' 2>/dev/null ;;
     python3-venv) /usr/bin/python3 -c 'import ensurepip' 2>/dev/null ;;
     python3-pip | python3-pytest | python3-setuptools | python3-wheel) /usr/bin/python3 -c "import ${1#*-}" 2>/dev/null ;;
     iproute2) command -v ip ;;

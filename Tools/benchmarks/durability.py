@@ -1,6 +1,5 @@
 """Measures real nodes with stored state; started by Tools/bench-durable."""
 
-import itertools
 import random
 import select
 import socket
@@ -8,14 +7,12 @@ import statistics
 import sys
 import threading
 import time
-from collections import defaultdict
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from concurrent_writes import Client, write_rate
 from large_state import FULL_KEYS, fill, merges, size
 from servers import FAILURES, VALUE, Node, Server, etcd_cluster, leader_of, retry, room
 
@@ -67,59 +64,46 @@ def kills(rounds: str = "100") -> bool:
     return all([kill_rounds(policy, int(rounds)) for policy in ("available", "majority")])
 
 
-def sample(servers: Sequence[Server], times: dict[str, list[float]]) -> None:
-    """Adds the milliseconds of 300 writes, 100 local reads and one failover."""
+def time_failover(servers: Sequence[Server]) -> float:
+    """Returns the milliseconds from the leader's death to a survivor's write."""
     leader = leader_of(servers)
     time.sleep(random.uniform(1, 1.5))
-    times["write"] += [1000 * retry(lambda: leader.put(f"k{n % 100}")) for n in range(300)]
-    times["local read"] += [1000 * retry(lambda: leader.get_local("k0")) for _ in range(100)]
     leader.kill()
     survivor = random.choice([server for server in servers if server is not leader])
     # A write that was forwarded to the dead leader would wait for seconds.
-    times["failover"].append(1000 * retry(lambda: survivor.put("after", timeout=0.05)))
+    seconds = retry(lambda: survivor.put("after", timeout=0.05))
     leader.start()
     leader_of(servers)
-
-
-def compare_rates(ours: Callable[[], Client], theirs: Callable[[], Client], name: str, clients: int) -> float:
-    """Prints the medians of nine paired runs of writes to 1,000 keys, and returns that of the ratios."""
-    keys = itertools.cycle([f"k{number}" for number in range(1000)])
-    pairs = [[write_rate(connect, clients, keys, VALUE, 1.5) for connect in (ours, theirs)] for _ in range(9)]
-    rates = [statistics.median(run.per_second for run in side) for side in zip(*pairs)]
-    costs = [statistics.median(run.client_microseconds for run in side) for side in zip(*pairs)]
-    ratios = sorted(mine.per_second / other.per_second for mine, other in pairs)
-    print(f"{clients} clients, writes/s: huddle {rates[0]:,.0f}, {name} {rates[1]:,.0f},"
-          f" ratio {ratios[4]:.2f} ({ratios[0]:.2f} to {ratios[-1]:.2f});"
-          f" clients' processor time for a write: {costs[0]:.0f} and {costs[1]:.0f} µs", flush=True)
-    return ratios[4]
-
-
-def writes() -> bool:
-    with room(3) as nodes, etcd_cluster() as members:
-        node, member = leader_of(nodes), leader_of(members)
-        ratios = [compare_rates(node.connect, member.connect, "etcd", clients) for clients in (1, 16, 64)]
-    return ratios[-1] >= 1.1
-
-
-def compare(program: str) -> bool:
-    with room(3) as nodes, room(3, program=program) as others:
-        node, other = leader_of(nodes), leader_of(others)
-        return min(compare_rates(node.connect, other.connect, "other", clients) for clients in (1, 64)) >= 1
+    return 1000 * seconds
 
 
 def etcd() -> bool:
-    ours: dict[str, list[float]] = defaultdict(list)
-    theirs: dict[str, list[float]] = defaultdict(list)
     with room(3) as nodes, etcd_cluster() as members:
-        for _ in range(10):
-            sample(nodes, ours)
-            sample(members, theirs)
-    ratios = {}
-    for name in ours:
-        huddle, other = statistics.median(ours[name]), statistics.median(theirs[name])
-        ratios[name] = huddle / other
-        print(f"{name}, median: huddle {huddle:.2f} ms, etcd {other:.2f} ms, ratio {ratios[name]:.2f}")
-    return ratios["write"] <= 1 and ratios["failover"] <= 1 / 3
+        pairs = [(time_failover(nodes), time_failover(members)) for _ in range(10)]
+    ours = statistics.median(pair[0] for pair in pairs)
+    theirs = statistics.median(pair[1] for pair in pairs)
+    print(f"failover, median: huddle {ours:.0f} ms, etcd {theirs:.0f} ms, ratio {ours / theirs:.2f}")
+    return ours <= theirs / 3
+
+
+def written_bytes(node: Node) -> int:
+    assert node.process
+    return int(Path(f"/proc/{node.process.pid}/io").read_text().split("\nwrite_bytes:")[1].split()[0])
+
+
+def disk() -> bool:
+    """Counts what each member writes to its disk for values of 40 bytes, which come one at a time."""
+    worst = 0.0
+    with room(3) as nodes:
+        for kind in "lasting", "ephemeral":
+            before = [written_bytes(node) for node in nodes]
+            for number in range(20_000):
+                nodes[1].ask("values.set", key=f"{kind}{number % 100}", value=f"{number:040}",
+                             ephemeral=kind == "ephemeral")
+            sizes = [(written_bytes(node) - start) / 20_000 / 1000 for node, start in zip(nodes, before)]
+            print(f"{kind}: {', '.join(f'{size:.1f}' for size in sizes)} kB for each value", flush=True)
+            worst = max(worst, *sizes)
+    return worst <= 8.5
 
 
 def scale() -> bool:
@@ -197,6 +181,6 @@ def flood() -> bool:
 
 if __name__ == "__main__":
     parts: dict[str, Callable[..., bool]] = {
-        "kills": kills, "etcd": etcd, "writes": writes, "compare": compare, "size": size, "scale": scale,
-        "merges": merges, "flood": flood}
+        "kills": kills, "etcd": etcd, "disk": disk, "size": size, "scale": scale, "merges": merges,
+        "flood": flood}
     sys.exit(0 if parts[sys.argv[1]](*sys.argv[2:]) else 1)

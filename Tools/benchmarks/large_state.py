@@ -13,8 +13,8 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
 
-from concurrent_writes import write_rate
 from servers import VALUE, Node, etcd_cluster, leader_of, resident_mebibytes, retry, room
+from store_client import Client, request_rate
 
 FULL_KEYS = 100_000
 
@@ -125,6 +125,10 @@ def operations() -> bool:
     return holds
 
 
+def write_rate(connect: Callable[[], Client], keys: Iterator[str], seconds: float) -> float:
+    return request_rate(connect, 64, lambda client: client.put(next(keys).encode(), VALUE.encode()), seconds)
+
+
 def write_rates() -> tuple[float, float]:
     """Returns the ratio of the rates with 100,000 and with 1,000 keys, and the larger room's memory.
 
@@ -135,8 +139,7 @@ def write_rates() -> tuple[float, float]:
         for nodes, count in (large, FULL_KEYS - 1), (small, 999):
             fill(nodes[0], count)
             sides.append((leader_of(nodes), itertools.cycle(map(key, random.sample(range(count), count)))))
-        runs = [[write_rate(leader.connect, 64, keys, VALUE, 3).per_second for leader, keys in sides]
-                for _ in range(8)]
+        runs = [[write_rate(leader.connect, keys, 3) for leader, keys in sides] for _ in range(8)]
         memory = max(resident_mebibytes(node.process) for node in large)
     full, baseline = (statistics.mean(side) for side in zip(*runs))
     print(f"writes/s: {full:,.0f}, with 1,000 keys {baseline:,.0f}, ratio {full / baseline:.2f}", flush=True)
@@ -148,7 +151,7 @@ def etcd_memory() -> float:
         leader = leader_of(members)
         numbers = itertools.count()
         while next(numbers) < FULL_KEYS:
-            write_rate(leader.connect, 64, map(key, numbers), VALUE, 0.5)
+            write_rate(leader.connect, map(key, numbers), 0.5)
         return max(resident_mebibytes(member.process) for member in members)
 
 

@@ -1,6 +1,5 @@
 """Runs rooms of real Huddle nodes, and etcd clusters, on loopback."""
 
-import importlib
 import json
 import os
 import socket
@@ -9,11 +8,12 @@ import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 from typing import Any, Protocol, TypeVar
 
-from concurrent_writes import EtcdClient, HuddleClient
+from etcd_client import EtcdClient
+from huddle_client import HuddleClient
 
 HUDDLE = os.environ["HUDDLE_PROGRAM"]
 VALUE = "v" * 200
@@ -30,7 +30,6 @@ class Server(Protocol):
     def start(self) -> None: ...
     def kill(self) -> None: ...
     def put(self, key: str, timeout: float = 5) -> None: ...
-    def get_local(self, key: str) -> None: ...
     def is_leader(self) -> bool: ...
 
 
@@ -75,9 +74,6 @@ class Node:
     def put(self, key: str, timeout: float = 5, value: str = VALUE) -> None:
         self.ask("values.set", timeout, key=key, value=value)
 
-    def get_local(self, key: str) -> None:
-        self.ask("values.get", key=key, local=True)
-
     def run(self, *arguments: str) -> None:
         subprocess.run([self.program, *arguments], env=self.environment, check=True, stdout=subprocess.PIPE)
 
@@ -92,53 +88,41 @@ class Node:
 
 
 class Etcd:
-    """An etcd member with default settings, whose `ask` uses the gRPC library."""
+    """An etcd member with default settings."""
 
-    def __init__(self, folder: Path, index: int, ports: list[int]) -> None:
+    def __init__(self, program: str, folder: Path, index: int, ports: list[int]) -> None:
         urls = [f"http://127.0.0.1:{port}" for port in ports]
         self.command = [
-            "etcd", f"--name=e{index}", f"--data-dir={folder}/e{index}",
+            program, f"--name=e{index}", f"--data-dir={folder}/e{index}",
             f"--listen-client-urls={urls[index]},unix://e{index}:1", f"--advertise-client-urls={urls[index]}",
             f"--listen-peer-urls={urls[index + 3]}",
             f"--initial-advertise-peer-urls={urls[index + 3]}",
             "--initial-cluster=" + ",".join(f"e{n}={urls[n + 3]}" for n in range(3))]
-        self.name = f"e{index}"
         self.path = folder / f"e{index}:1"
-        self.port = ports[index]
         self.process: subprocess.Popen[bytes] | None = None
-        self.client: Any = None
 
     def start(self) -> None:
         # etcd does not start while the socket of a killed member exists.
         self.path.unlink(missing_ok=True)
         self.process = subprocess.Popen(self.command, cwd=self.path.parent, stderr=subprocess.DEVNULL)
-        backoff = [(f"grpc.{bound}_reconnect_backoff_ms", 100) for bound in ("initial", "max")]
-        self.client = importlib.import_module("etcd3").client("127.0.0.1", self.port, grpc_options=backoff)
 
     def kill(self) -> None:
         if self.process:
             self.process.kill()
             self.process.wait()
 
-    def ask(self, call: Callable[[], Any], timeout: float = 5) -> Any:
-        self.client.timeout = timeout
-        try:
-            return call()
-        except Exception as error:  # The client raises its own errors and gRPC's.
-            raise Refused(error) from error
-
     def put(self, key: str, timeout: float = 5) -> None:
-        self.ask(lambda: self.client.put(key, VALUE), timeout)
-
-    def get_local(self, key: str) -> None:
-        self.ask(lambda: self.client.get_response(key, serializable=True))
+        with closing(self.connect()) as client:
+            client.connection.settimeout(timeout)
+            client.put(key.encode(), VALUE.encode())
+            client.wait()
 
     def connect(self) -> EtcdClient:
         return EtcdClient(str(self.path))
 
     def is_leader(self) -> bool:
-        leader = self.ask(self.client.status).leader
-        return leader is not None and leader.name == self.name
+        with closing(self.connect()) as client:
+            return client.is_leader()
 
 
 def retry(action: Callable[[], object]) -> float:
@@ -171,14 +155,19 @@ def room(count: int, *options: str, program: str = HUDDLE, joined: int | None = 
                 node.kill()
 
 
-@contextmanager
-def etcd_cluster() -> Iterator[list[Etcd]]:
-    sockets = [socket.create_server(("127.0.0.1", 0)) for _ in range(6)]
+def free_ports(count: int) -> list[int]:
+    sockets = [socket.create_server(("127.0.0.1", 0)) for _ in range(count)]
     ports = [server.getsockname()[1] for server in sockets]
     for server in sockets:
         server.close()
+    return ports
+
+
+@contextmanager
+def etcd_cluster(program: str = "etcd") -> Iterator[list[Etcd]]:
+    ports = free_ports(6)
     with tempfile.TemporaryDirectory(dir="/var/tmp") as folder:
-        members = [Etcd(Path(folder), index, ports) for index in range(3)]
+        members = [Etcd(program, Path(folder), index, ports) for index in range(3)]
         try:
             for member in members:
                 member.start()
