@@ -53,6 +53,19 @@ import Testing
         #expect(JSON.string("a\"\\\u{7f}").description == #""a\"\\\u007f""#)
     }
 
+    @Test("each character is escaped or kept, wherever it stands in a string")
+    func escapes() throws {
+        for scalar in (0...0xa1).compactMap({ Unicode.Scalar(UInt32($0)) }) + ["€", "😀"] {
+            let isKept: Bool = scalar.properties.generalCategory != .control && !"\"\\".unicodeScalars.contains(scalar)
+            for offset in 0..<18 {
+                let text = String(repeating: "a", count: offset) + String(scalar) + "12345678"
+                let encoded = JSON.string(text).encoded
+                #expect((encoded == Array("\"\(text)\"".utf8)) == isKept)
+                #expect(try JSON(parsing: encoded) == .string(text))
+            }
+        }
+    }
+
     @Test("no bytes make the reader trap")
     func noise() throws {
         var generator = SeededGenerator(seed: 8259)

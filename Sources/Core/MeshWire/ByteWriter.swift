@@ -41,6 +41,7 @@ package struct ByteWriter: Sendable {
     }
 
     /// Appends bytes as they are.
+    @inlinable
     package mutating func write(_ other: some Sequence<UInt8>) {
         bytes.append(contentsOf: other)
     }

@@ -109,61 +109,35 @@ extension JSON: CustomStringConvertible {
 
     /// The same as UTF-8.
     package var encoded: [UInt8] {
-        var bytes: [UInt8] = []
-        bytes.reserveCapacity(256)
-        write(into: &bytes)
-        return bytes
+        var writer: ByteWriter = ByteWriter(capacity: 256)
+        write(into: &writer)
+        return writer.bytes
     }
 
-    private func write(into bytes: inout [UInt8]) {
+    private func write(into writer: inout ByteWriter) {
         switch self {
-        case .null: bytes += "null".utf8
-        case .bool(let value): bytes += (value ? "true" : "false").utf8
-        case .integer(let value): bytes += String(value).utf8
-        // JSON has no word for what is not finite (60-lab §7: null for undefined numbers).
-        case .number(let value): bytes += (value.isFinite ? "\(value)" : "null").utf8
-        case .string(let value): JSON.quote(value, into: &bytes)
+        case .null: writer.write("null".utf8)
+        case .bool(let value): writer.write((value ? "true" : "false").utf8)
+        case .integer(let value): writer.write(String(value).utf8)
+        // JSON has no word for what is not finite.
+        case .number(let value): writer.write((value.isFinite ? "\(value)" : "null").utf8)
+        case .string(let value): JSON.quote(Array(value.utf8).raw, into: &writer)
         case .array(let elements):
-            bytes.append(UInt8(ascii: "["))
+            writer.write(UInt8(ascii: "["))
             for (index, element) in elements.enumerated() {
-                if index > 0 { bytes.append(UInt8(ascii: ",")) }
-                element.write(into: &bytes)
+                if index > 0 { writer.write(UInt8(ascii: ",")) }
+                element.write(into: &writer)
             }
-            bytes.append(UInt8(ascii: "]"))
+            writer.write(UInt8(ascii: "]"))
         case .object(let members):
-            bytes.append(UInt8(ascii: "{"))
+            writer.write(UInt8(ascii: "{"))
             for (index, member) in members.enumerated() {
-                if index > 0 { bytes.append(UInt8(ascii: ",")) }
-                JSON.quote(member.key, into: &bytes)
-                bytes.append(UInt8(ascii: ":"))
-                member.value.write(into: &bytes)
+                if index > 0 { writer.write(UInt8(ascii: ",")) }
+                JSON.string(member.key).write(into: &writer)
+                writer.write(UInt8(ascii: ":"))
+                member.value.write(into: &writer)
             }
-            bytes.append(UInt8(ascii: "}"))
-        }
-    }
-
-    private static func quote(_ value: String, into bytes: inout [UInt8]) {
-        bytes.append(UInt8(ascii: "\""))
-        defer { bytes.append(UInt8(ascii: "\"")) }
-        let start: Int = bytes.count
-        bytes += value.utf8
-        let isPlain: Bool = bytes[start...].allSatisfy {
-            $0 >= 0x20 && $0 < 0x7f && $0 != UInt8(ascii: "\"") && $0 != UInt8(ascii: "\\")
-        }
-        guard !isPlain else { return }
-        bytes.removeSubrange(start...)
-        for scalar in value.unicodeScalars {
-            switch scalar {
-            case "\"": bytes += "\\\"".utf8
-            case "\\": bytes += "\\\\".utf8
-            case "\n": bytes += "\\n".utf8
-            case "\r": bytes += "\\r".utf8
-            case "\t": bytes += "\\t".utf8
-            case _ where scalar.value < 0x20 || (0x7f...0x9f).contains(scalar.value):
-                let hex = String(scalar.value, radix: 16)
-                bytes += ("\\u" + String(repeating: "0", count: 4 - hex.count) + hex).utf8
-            default: UTF8.encode(scalar) { bytes.append($0) }
-            }
+            writer.write(UInt8(ascii: "}"))
         }
     }
 }

@@ -76,6 +76,9 @@ struct JSONParser {
             try expect(":")
             members.append(JSON.Member(key, try value(depth: depth)))
         }
+        if zip(members, members.dropFirst()).allSatisfy({ $0.key < $1.key }) {
+            return .object(members)
+        }
         // The sort is stable, so the first of equal keys stays.
         members.sort { $0.key < $1.key }
         guard zip(members, members.dropFirst()).contains(where: { $0.key == $1.key }) else {
@@ -130,8 +133,10 @@ struct JSONParser {
     private mutating func string() throws(JSONError) -> String {
         var text: String = ""
         while true {
-            let run: ArraySlice<UInt8> = take { $0 >= 0x20 && $0 != 0x22 && $0 != 0x5c }
-            guard let valid = String(validUTF8: run) else { throw .syntax }
+            let start: Int = offset
+            offset = JSON.plainEnd(of: bytes.raw, from: offset)
+            while next ?? 0 >= 0x7f { offset = JSON.plainEnd(of: bytes.raw, from: offset + 1) }
+            guard let valid = String(validUTF8: bytes[start..<offset]) else { throw .syntax }
             if text.isEmpty { text = valid } else { text += valid }
             if skip("\"") { return text }
             guard skip("\\") else { throw .syntax }
