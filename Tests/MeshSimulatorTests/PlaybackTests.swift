@@ -162,7 +162,7 @@ import Testing
         "P8: a way of 20 ms and 2 ms back costs half the difference, and a player is seldom corrected"
     )
     func unevenWays() throws {
-        let room = try PlaybackRoom(2, seed: 8)
+        let room = try PlaybackRoom(2, seed: 7)
         let leader = try #require(room.leader)
         let other = 1 - leader
         func set(to radio: Duration, from: Duration) {

@@ -22,6 +22,14 @@ extension Message.Append {
         }
     }
 
+    /// Spares the author of a command the check of its own signature.
+    mutating func trustCommands(of origin: Origin, equalTo pending: (UInt64) -> Command?) {
+        for index in entries.indices {
+            guard let command = entries[index].command, command.origin == origin else { continue }
+            entries[index].isVerified = pending(command.sequence) == command
+        }
+    }
+
     private mutating func replacePayloads(
         of origin: Origin,
         with payload: (Command) -> [UInt8]?

@@ -40,7 +40,7 @@ package struct ConsensusConfiguration: Sendable {
     /// The leader puts no more into the log, whoever asks; what comes too early is taken when its time has
     /// come. It forgives half of the burst, since what was spread in time may arrive at once.
     package var paces: [UInt16: RateLimit] = [:]
-    /// Whether a leader checks the signatures of the commands that its own caller submits.
+    /// Whether a process checks the signatures of the commands that its own caller submits.
     package var verifiesOwnCommands: Bool = true
 
     /// The defaults for `room`.

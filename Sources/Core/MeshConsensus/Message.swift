@@ -20,12 +20,14 @@ struct MessageHeader: Hashable, Sendable {
     static let forwarded: UInt16 = 1
     /// An APPEND omits the payloads of the receiver's own commands.
     static let elided: UInt16 = 2
+    /// A HEARTBEAT only announces a commit, and needs no answer.
+    static let notice: UInt16 = 4
     /// The sender's disk may have lost something that it had promised or acknowledged.
     static let stale: UInt16 = 8
     /// A blob follows the header, with fields of a later version that a receiver may skip.
     static let extended: UInt16 = 16
     /// All flags that this version defines.
-    static let known: UInt16 = 0xff00 | forwarded | elided | stale | extended
+    static let known: UInt16 = 0xff00 | forwarded | elided | notice | stale | extended
     /// The high byte of the flags is the time that the sender's disk takes, in this unit.
     static let diskDelayUnit: Duration = .milliseconds(16)
 

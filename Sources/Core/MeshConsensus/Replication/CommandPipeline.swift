@@ -151,6 +151,7 @@ struct CommandPipeline: Sendable {
             if context.log.isActive {
                 commit(through: min(heartbeat.commit, context.log.head), &context)
             }
+            guard !inbound.has(MessageHeader.notice) else { break }
             Follower.answer(heartbeat, from: process, epoch: context.log.epoch, &context)
         case .append(let append) where isFromLeader && context.log.isActive:
             receive(append, inbound, &context)
@@ -206,7 +207,7 @@ struct CommandPipeline: Sendable {
         let applied: Position = context.log.replica.applied
         guard reads.add(.init(process: process, nonce: nonce, at: applied, heartbeat: last &+ 1))
         else { return }
-        leader?.hurryHeartbeat(now: context.now)
+        leader?.confirmReads()
         if leader?.isAlone == true { completeReads(&context) }
     }
 
@@ -293,6 +294,9 @@ struct CommandPipeline: Sendable {
         let isWhole: Bool =
             !inbound.has(MessageHeader.elided)
             || first.restorePayloads(of: Origin(context.me), from: requests.command)
+        if !context.configuration.verifiesOwnCommands {
+            first.trustCommands(of: Origin(context.me), equalTo: requests.command)
+        }
         var next: Message.Append? =
             follower.admit(first, isWhole: isWhole, from: inbound.sender, &context) ? first : nil
         while let append = next {

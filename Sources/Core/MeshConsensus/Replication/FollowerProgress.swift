@@ -53,6 +53,15 @@ struct FollowerProgress: Sendable {
 
     func lacksCommit(_ commit: UInt64) -> Bool { isInstalled && sentCommit < commit }
 
+    /// Returns whether it has not been sent the commit of anything but other members' commands.
+    func awaitsCommit(_ context: Context) -> Bool {
+        let origin: Origin = Origin(process)
+        return lacksCommit(context.log.commit)
+            && (sentCommit + 1...context.log.commit).contains {
+                context.log.chain[$0]?.command?.origin ?? origin == origin
+            }
+    }
+
     mutating func recordResponse(now: Instant) { respondedAt = now }
 
     mutating func recordProgress(now: Instant) { progressAt = now }
@@ -93,6 +102,13 @@ struct FollowerProgress: Sendable {
         else { return }
         context.send(.heartbeat(heartbeat), to: process)
         (sentCommit, heartbeatAt) = (heartbeat.commit, context.now)
+    }
+
+    /// Announces a commit that the follower has not been sent.
+    mutating func notify(of heartbeat: Message.Heartbeat, _ context: inout Context) {
+        guard lacksCommit(heartbeat.commit) else { return }
+        context.send(.heartbeat(heartbeat), to: process, flags: MessageHeader.notice)
+        sentCommit = heartbeat.commit
     }
 
     /// Sends the entries that the follower lacks, as far as the window allows.

@@ -15,6 +15,9 @@ struct Leader: Sendable {
     private var nextAnnouncement: Instant = .zero
     /// When a commit that no append has carried is announced.
     private var commitHeldUntil: Instant?
+    /// Whether a read has arrived since the last heartbeat for all.
+    private var hasUnconfirmedReads: Bool = false
+    private var burst: BurstDetector = BurstDetector()
     /// The first heartbeat after a pause; answers to earlier ones prove no quorum.
     private var firstFreshHeartbeat: UInt32 = 0
 
@@ -131,10 +134,8 @@ struct Leader: Sendable {
         checkQuorum(context)
     }
 
-    /// Makes a heartbeat due for all.
-    mutating func hurryHeartbeat(now: Instant) {
-        nextHeartbeat = (isAlone ? nextHeartbeat.successors : now, now)
-    }
+    /// Sends a heartbeat to all at the end of this turn, whose answers confirm the reads so far.
+    mutating func confirmReads() { hasUnconfirmedReads = true }
 
     /// Discounts the followers' silence after a pause of this process.
     mutating func resume(now: Instant) {
@@ -150,24 +151,28 @@ struct Leader: Sendable {
     /// Sends new entries and the commit index.
     mutating func replicate(_ context: inout Context) {
         let heldUntil: Instant? = commitHeldUntil.take()
+        if hasUnconfirmedReads { sendHeartbeats(toAll: true, &context) }
         guard context.log.isActive else { return }
         followers.updateAll { $1.replicate(&context) }
-        let (commit, now): (UInt64, Instant) = (context.log.commit, context.now)
+        burst.update(context)
+        let commit: UInt64 = context.log.commit
         guard followers.values.contains(where: { $0.lacksCommit(commit) }) else { return }
-        // No follower waits for the leader's own write, so its commit can travel with the next one.
-        let due: Instant = heldUntil ?? now + Timeout.commitHold
-        if now < due, context.log.isDiskFast,
-            context.log.chain[commit]?.command?.origin == Origin(context.me)
-        {
-            commitHeldUntil = due
-        } else if now < nextAnnouncement,
+        // In a burst, a commit can travel with the next entry, except to those that wait for it.
+        let due: Instant = heldUntil ?? context.now + Timeout.commitHold
+        let isHolding: Bool = context.now < due && burst.isActive && context.log.isDiskFast
+        if isHolding { commitHeldUntil = due }
+        if !isHolding, context.now < nextAnnouncement,
             context.detection.heartbeat > context.configuration.heartbeat
         {
             // In a large view, the commits of a burst share a heartbeat.
             let next: Instant = min(nextAnnouncement, nextHeartbeat.successors)
             nextHeartbeat = (next, next)
-        } else {
-            sendHeartbeats(toAll: true, &context)
+            return
+        }
+        if !isHolding { nextAnnouncement = context.now + context.detection.heartbeat / 40 }
+        let notice: Message.Heartbeat = makeHeartbeat(context)
+        followers.updateAll {
+            if !isHolding || $1.awaitsCommit(context) { $1.notify(of: notice, &context) }
         }
     }
 
@@ -179,13 +184,21 @@ struct Leader: Sendable {
         sequence &+= 1
         nextHeartbeat.successors = context.now + context.configuration.heartbeat
         if toAll {
+            hasUnconfirmedReads = false
             let interval: Duration = context.detection.heartbeat
             (nextHeartbeat.all, nextAnnouncement) = (
                 context.now + interval, context.now + interval / 40
             )
         }
         checkQuorum(context)
-        let heartbeat: Message.Heartbeat = Message.Heartbeat(
+        let heartbeat: Message.Heartbeat = makeHeartbeat(context)
+        followers.updateAll {
+            if toAll || view.isFastSuccessor($0) { $1.send(heartbeat, &context) }
+        }
+    }
+
+    private func makeHeartbeat(_ context: Context) -> Message.Heartbeat {
+        Message.Heartbeat(
             sequence: sequence,
             commit: context.log.commit,
             head: context.log.head,
@@ -194,9 +207,6 @@ struct Leader: Sendable {
             sentAt: UInt64(bitPattern: context.now.nanoseconds),
             echoed: 0
         )
-        followers.updateAll {
-            if toAll || view.isFastSuccessor($0) { $1.send(heartbeat, &context) }
-        }
     }
 
     private mutating func checkQuorum(_ context: Context) {
