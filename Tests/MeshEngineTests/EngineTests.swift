@@ -189,7 +189,7 @@ struct EngineTests {
         let results = [try #require(world.result(1, 50)), try #require(world.result(2, 51))]
         let stored = results.filter { if case .stored = $0 { true } else { false } }
         let refused = results.compactMap { result in
-            if case .refused(.versionMismatch(let current)) = result { current } else { nil }
+            if case .refused(.versionMismatch(let current, _)) = result { current } else { nil }
         }
         #expect(stored.count == 1)
         #expect(refused.count == 1)

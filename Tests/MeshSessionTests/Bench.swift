@@ -130,7 +130,7 @@ struct Bench {
     /// The position of the last entry.
     var last: Position { Position(epoch: Epoch(counter: 1, proposer: Self.a.tag), index: index) }
 
-    private mutating func next() -> Position {
+    mutating func next() -> Position {
         index += 1
         return last
     }

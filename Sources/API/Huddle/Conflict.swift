@@ -150,7 +150,7 @@ extension Conflict.Side {
         self.init(
             content: side.content.map(Conflict.Content.init),
             author: side.author == .zero ? nil : side.author,
-            revision: side.version == .zero ? nil : Revision(side.version)
+            revision: side.version == .zero ? nil : Revision(side.version, ordinal: side.ordinal)
         )
     }
 }

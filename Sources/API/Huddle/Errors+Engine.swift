@@ -130,7 +130,8 @@ extension JoinError {
 extension ValueError {
     init(_ error: HuddleError) {
         switch error.refusal {
-        case .versionMismatch(let current): self = .conflict(current: current.map(Revision.init))
+        case .versionMismatch(let current, let ordinal):
+            self = .conflict(current: current.map { Revision($0, ordinal: ordinal) })
         case .tooLarge(let limit): self = .tooLarge(limit: limit)
         case .full(let resource, let limit) where resource != .conflicts: self = .full(limit: limit)
         case .wrongKind: self = .wrongKind
@@ -170,6 +171,10 @@ extension Value {
     /// `nil` for counters and sets, which have no bytes of their own.
     init?(_ stored: StoredValue) {
         guard case .bytes(let bytes) = stored.content else { return nil }
-        self.init(bytes: bytes, revision: Revision(stored.version), isEphemeral: stored.isEphemeral)
+        self.init(
+            bytes: bytes,
+            revision: Revision(stored.version, ordinal: stored.ordinal),
+            isEphemeral: stored.isEphemeral
+        )
     }
 }

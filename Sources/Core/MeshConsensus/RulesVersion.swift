@@ -9,13 +9,15 @@ package struct RulesVersion: Hashable, Comparable, Sendable {
     /// The version at the start of every log, and that of a view which names none.
     package static let initial: RulesVersion = RulesVersion(number: 0)
     /// Raise this for any change to the effect of an entry.
-    package static let current: RulesVersion = lastingHosts
+    package static let current: RulesVersion = batchedWrites
     /// The first version in which a command that requires the primary side takes effect at its own entry.
     package static let finalWrites: RulesVersion = RulesVersion(number: 3)
     /// The first version in which a merge keeps every losing value and command.
     package static let losslessMerges: RulesVersion = RulesVersion(number: 4)
     /// The first version in which a session's host keeps its role when an earlier one returns.
     package static let lastingHosts: RulesVersion = RulesVersion(number: 5)
+    /// The first version in which a command can be a batch of writes.
+    package static let batchedWrites: RulesVersion = RulesVersion(number: 6)
 
     package let number: UInt8
 

@@ -36,19 +36,20 @@ extension Engine {
         case .viewInstalled, .viewUsable, .roleChanged:
             viewChanged(now: now)
         case .completed(let ticket, let result):
-            guard let request = runtime?.takeRequest(for: ticket) else { return }
-            complete(request, isLeavingAlone ? .failure(.notJoined) : committed(result), now: now)
+            complete(runtime?.takeRequests(for: ticket) ?? [], with: result, now: now)
         case .readReady(let ticket, let position):
             runtime?.didRead(ticket, now: now)
-            guard let request = runtime?.takeRequest(for: ticket) else { return }
-            events.append(.readReady(request, .success(position)))
+            for request in runtime?.takeRequests(for: ticket) ?? [] {
+                events.append(.readReady(request, .success(position)))
+            }
         case .readRefused(let ticket, let error):
-            guard let request = runtime?.takeRequest(for: ticket) else { return }
-            events.append(.readReady(request, .failure(.refused(error))))
+            for request in runtime?.takeRequests(for: ticket) ?? [] {
+                events.append(.readReady(request, .failure(.refused(error))))
+            }
         case .merged(let report):
             events.append(.merged(report))
         case .branchDiscarded(let entries):
-            events.append(.branchDiscarded(entries.compactMap(DiscardedWrite.init)))
+            events.append(.branchDiscarded(entries.flatMap(DiscardedWrite.writes)))
         case .evidence(let against, _, _):
             events.append(.evidence(against: against.nodeID))
         case .contactWanted(let process):
@@ -129,16 +130,23 @@ extension Engine {
             && runtime?.consensus.estranged.isEmpty == false
     }
 
-    private func committed(
-        _ result: Result<Completion, SubmitError>
-    ) -> Result<Committed, SubmitFailure> {
-        switch result {
-        case .success(let completion):
-            // Nobody but this version's own machine made these bytes; `.sequenced` has none.
-            let result = try? CommandResult(decoding: completion.result)
-            return .success(Committed(position: completion.position, result: result ?? .done))
-        case .failure(let error):
-            return .failure(.refused(error))
+    /// Completes the request of a command, or those of a batch.
+    private mutating func complete(
+        _ requests: [RequestID],
+        with result: Result<Completion, SubmitError>,
+        now: Instant
+    ) {
+        // Nobody but this version's own machine made these bytes; `.sequenced` has none.
+        let bytes: [UInt8] = (try? result.get().result) ?? []
+        let results: [CommandResult]? = WriteBatch.results(in: bytes)
+        let isLost: Bool = isLeavingAlone
+        for (ordinal, request) in requests.enumerated() {
+            let own: CommandResult? =
+                results?.dropFirst(ordinal).first ?? (try? CommandResult(decoding: bytes))
+            let committed: Result<Committed, SubmitFailure> = result.mapError { .refused($0) }.map {
+                Committed(position: $0.position, result: own ?? .done, ordinal: UInt8(ordinal))
+            }
+            complete(request, isLost ? .failure(.notJoined) : committed, now: now)
         }
     }
 
@@ -181,14 +189,18 @@ extension Engine {
 }
 
 extension DiscardedWrite {
-    /// The write in the entry; `nil` if nobody had been told that it was done.
-    fileprivate init?(_ entry: DiscardedEntry) {
-        guard entry.isCommitted else { return nil }
-        position = entry.position
-        origin = entry.command.origin.nodeID
-        session = entry.command.session
+    /// Returns the writes in an entry, unless nobody had been told that they were done.
+    fileprivate static func writes(in entry: DiscardedEntry) -> [DiscardedWrite] {
+        guard entry.isCommitted else { return [] }
+        return entry.command.parts.map { DiscardedWrite($0, at: entry.position) }
+    }
+
+    private init(_ record: MeshConsensus.Command, at position: Position) {
+        self.position = position
+        origin = record.origin.nodeID
+        session = record.session
         // A command that cannot be read is named by its place alone.
-        command = try? RoomCommand(type: entry.command.type, payload: entry.command.payload)
+        command = try? RoomCommand(type: record.type, payload: record.payload)
     }
 }
 

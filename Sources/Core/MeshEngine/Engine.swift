@@ -245,7 +245,13 @@ package struct Engine: ~Copyable {
         var deadline: Instant?
         for _ in 0..<Self.settleRounds {
             receiveEndpointEvents(now: now)
-            deadline = runtime?.consensus.poll(into: &consensusOutput)
+            for (request, failure) in runtime?.flushBatches(now: now) ?? [] {
+                complete(request, .failure(failure), now: now)
+            }
+            deadline = earliest(
+                runtime?.consensus.poll(into: &consensusOutput),
+                runtime?.batchDeadline
+            )
             let hasOutput: Bool =
                 !consensusOutput.messages.isEmpty || !consensusOutput.events.isEmpty
                 || !consensusOutput.writes.isEmpty

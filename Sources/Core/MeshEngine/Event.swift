@@ -138,6 +138,8 @@ package struct ViewSummary: Hashable, Sendable {
 package struct Committed: Sendable {
     package var position: Position
     package var result: CommandResult
+    /// Its place in the entry's batch.
+    package var ordinal: UInt8 = 0
 }
 
 /// Why a submitted command or a read has no result.

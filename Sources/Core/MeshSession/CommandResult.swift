@@ -3,7 +3,7 @@
 //
 //   0 done | 1 joined: participant 16 · number u32 | 2 stored: version 24
 //   3 counted: value i64 · version 24 | 4 refused: code u8 · fields (see CommandRefusal)
-//   5 merged: session 16 | 6 appended: index u64 · version 24
+//   5 merged: session 16 | 6 appended: index u64 · version 24 | 7 is the result of a WriteBatch
 
 package import MeshWire
 
@@ -70,7 +70,7 @@ package enum CommandRefusal: Error, Hashable, Sendable {
     /// The session has no lead to give or take.
     case noLead
     /// The value is not as expected; `current` is its version, or nothing if it is absent.
-    case versionMismatch(current: Position?)
+    case versionMismatch(current: Position?, ordinal: UInt8 = 0)
     /// The value is of another kind: a counter, a set, bytes.
     case wrongKind
     /// The counter would leave the range of 64 bits.
@@ -121,6 +121,11 @@ extension CommandResult {
     /// The bytes of the result.
     package var encoded: [UInt8] {
         var writer = ByteWriter(capacity: 48)
+        encode(into: &writer)
+        return writer.bytes
+    }
+
+    func encode(into writer: inout ByteWriter) {
         switch self {
         case .done:
             writer.write(UInt8(0))
@@ -146,7 +151,6 @@ extension CommandResult {
             writer.write(index)
             writer.write(version)
         }
-        return writer.bytes
     }
 
     /// The result with these bytes.
@@ -203,9 +207,10 @@ extension CommandRefusal {
             writer.write(holder ?? .zero)
         case .notLeader: code(16)
         case .noLead: code(17)
-        case .versionMismatch(let current):
-            code(18)
+        case .versionMismatch(let current, let ordinal):
+            code(ordinal == 0 ? 18 : 27)
             writer.write(current ?? .zero)
+            if ordinal != 0 { writer.write(ordinal) }
         case .wrongKind: code(19)
         case .outOfRange: code(20)
         case .noSuchConflict: code(21)
@@ -251,6 +256,7 @@ extension CommandRefusal {
         case 24: self = .moveDecided
         case 25: self = .stale
         case 26: self = .fenced
+        case 27: self = try .versionMismatch(current: reader.readPosition(), ordinal: reader.read())
         case let code: throw .unknownType(code, at: start)
         }
     }

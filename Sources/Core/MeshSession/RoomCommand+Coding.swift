@@ -44,6 +44,7 @@
 //   0x409 listUndoneCommands     as edit
 //   mark                count u64 · position 24
 //   expectation         0 anything | 1 absent | 2 version: position 24 | 3 value: blob
+//                       | 4 version: position 24 · ordinal u8
 
 import MeshConsensus
 import MeshTimeline
@@ -374,9 +375,10 @@ extension ByteWriter {
             write(UInt8(0))
         case .absent:
             write(UInt8(1))
-        case .version(let position):
-            write(UInt8(2))
+        case .version(let position, let ordinal):
+            write(UInt8(ordinal == 0 ? 2 : 4))
             write(position)
+            if ordinal != 0 { write(ordinal) }
         case .value(let bytes):
             write(UInt8(3))
             writeBlob(bytes)
@@ -434,6 +436,7 @@ extension ByteReader {
         case 1: return .absent
         case 2: return .version(try readPosition())
         case 3: return .value(try readBlob(limit: Limits.commandBytes))
+        case 4: return try .version(readPosition(), ordinal: read())
         default: throw .invalid(at: start)
         }
     }

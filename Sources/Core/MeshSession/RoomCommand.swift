@@ -343,7 +343,7 @@ package enum Expectation: Hashable, Sendable {
     /// No value under the key.
     case absent
     /// The value that this entry of the log wrote.
-    case version(Position)
+    case version(Position, ordinal: UInt8 = 0)
     /// These bytes.
     case value([UInt8])
 }

@@ -6,7 +6,8 @@ extension RoomState {
     mutating func perform(
         _ command: RoomCommand,
         from record: Command,
-        at position: Position
+        at position: Position,
+        ordinal: UInt8
     ) throws(CommandRefusal) -> CommandResult {
         guard let member = memberIndex(record.origin) else { throw .notMember }
         let origin = members[member].process
@@ -170,7 +171,8 @@ extension RoomState {
             try requireControl(caller, sessionAt: index)
             let writer: ValueWriter = ValueWriter(
                 author: caller.id,
-                isFinal: record.requiresPrimary
+                isFinal: record.requiresPrimary,
+                ordinal: ordinal
             )
             return try write(command, by: writer, sessionAt: index, at: position)
         }

@@ -17,7 +17,7 @@
 //   playback                   (see MeshWire's PlaybackState+Coding.swift)
 //   extended:                  bit 7 of lifetime adds declinesHosting u8 to each participant,
 //                              and hasMachine u8 before the log (see OrderedLog)
-//   written:                   bit 6 of lifetime adds isFinal u8 to each value, and at the end
+//   written:                   bit 6 of lifetime adds u8 (1 final, 2 × ordinal) to each value, and at the end
 //                              the history of its writes (see WriteHistory)
 //   incumbent:                 bit 5 of lifetime adds the host that keeps its role, 16, after the lead
 //   content                0 bytes: blob | 1 counter: i64 | 2 set: blobs, sorted
@@ -276,7 +276,7 @@ extension RoomSession {
             writer.write(entry.value.content)
             writer.write(entry.value.version)
             writer.write(entry.value.author)
-            if isWritten { writer.write(flag: entry.value.isFinal) }
+            if isWritten { writer.write(flag: entry.value.isFinal, ordinal: entry.value.ordinal) }
         }
         writer.writeCount(journal.count)
         for record in journal { writer.write(record) }
@@ -384,7 +384,7 @@ extension RoomSession {
                 version: try reader.readPosition(),
                 author: try reader.read()
             )
-            if isWritten { value.isFinal = try reader.readFlag() }
+            if isWritten { (value.isFinal, value.ordinal) = try reader.readFlagAndOrdinal() }
             guard (entries.last?.key ?? "").utf8.lexicographicallyPrecedes(key.utf8) else {
                 throw .invalid(at: start)
             }

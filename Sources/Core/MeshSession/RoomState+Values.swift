@@ -186,10 +186,13 @@ extension RoomState {
             switch expected {
             case .anything: true
             case .absent: present == nil
-            case .version(let version): present?.version == version
+            case .version(let version, let ordinal):
+                present?.version == version && present?.ordinal == ordinal
             case .value(let bytes): present?.content == .bytes(bytes)
             }
-        guard isMet else { throw .versionMismatch(current: present?.version) }
+        guard isMet else {
+            throw .versionMismatch(current: present?.version, ordinal: present?.ordinal ?? 0)
+        }
     }
 
     private func sum(

@@ -116,7 +116,11 @@ package struct RoomState: Sendable {
     ///
     /// A refused command changes nothing. Bytes that are no command are refused as well, alike on
     /// every replica; nothing traps.
-    package mutating func result(of record: Command, at position: Position) -> CommandResult {
+    package mutating func result(
+        of record: Command,
+        at position: Position,
+        ordinal: UInt8 = 0
+    ) -> CommandResult {
         begin(at: position)
         if !staged.pages.isEmpty, staged.epoch != position.epoch { staged = StagedPages() }
         if rules < .current, let result = replayFormer(record, at: position) { return result }
@@ -127,7 +131,12 @@ package struct RoomState: Sendable {
             try command.validate()
             guard record.fences.allSatisfy(locks.upholds) else { return .refused(.fenced) }
             if !record.requiresPrimary { try requireSpaceForConflicts(command) }
-            let result: CommandResult = try perform(command, from: record, at: position)
+            let result: CommandResult = try perform(
+                command,
+                from: record,
+                at: position,
+                ordinal: ordinal
+            )
             if command.isLasting, rules.tracksWrites, let index = sessionIndex(record.session) {
                 sessions[index].writes.record(
                     isFinal: record.requiresPrimary,
@@ -180,6 +189,12 @@ package struct RoomState: Sendable {
 extension RoomState: StateMachine {
     /// Applies one command and answers with the bytes of its ``CommandResult``.
     package mutating func apply(_ command: Command, at position: Position) -> [UInt8] {
+        if rules >= .batchedWrites, let parts = WriteBatch.split(command) {
+            begin(at: position)
+            return WriteBatch.encode(
+                parts.indices.map { self.result(of: parts[$0], at: position, ordinal: UInt8($0)) }
+            )
+        }
         let result: CommandResult = result(of: command, at: position)
         return rules.mergesLosslessly ? ResultRecord(result, of: command).encoded : result.encoded
     }
@@ -189,6 +204,11 @@ extension RoomState: StateMachine {
     /// Versions and numbers differ from branch to branch; what counts is that nothing was promised
     /// that was then refused. Bytes that are no result are compared as they are.
     package func isSameOutcome(of command: Command, _ left: [UInt8]?, _ right: [UInt8]?) -> Bool {
+        if WriteBatch.split(command) != nil {
+            return zip(command.parts(with: left), command.parts(with: right)).allSatisfy {
+                isSameOutcome(of: $0.command, $0.result, $1.result)
+            }
+        }
         guard let left, let right else {
             // The side that has forgotten a deletion's result is the one that its origin has heard.
             if command.type == CommandType.delete.rawValue {

@@ -6,6 +6,8 @@ package struct StoredValue: Hashable, Sendable {
     package var content: ValueContent
     /// The entry that wrote it last, on whichever branch; a merge that takes it over keeps that.
     package var version: Position
+    /// The place of that write in the entry's batch.
+    package var ordinal: UInt8 = 0
     /// The participant that wrote it last; it may be gone.
     package var author: ParticipantID
     /// Whether it ends with its author.
@@ -35,10 +37,12 @@ package struct StoredValue: Hashable, Sendable {
 struct ValueWriter {
     let author: ParticipantID
     let isFinal: Bool
+    var ordinal: UInt8 = 0
 
     func value(_ content: ValueContent, version: Position) -> StoredValue {
         var value: StoredValue = StoredValue(content: content, version: version, author: author)
         value.isFinal = isFinal
+        value.ordinal = ordinal
         return value
     }
 }

@@ -15,6 +15,7 @@ final class Administrator {
     /// The removal or adoption that awaits its response.
     private var command: Program?
     private var primaryMissingSince: Duration?
+    private(set) var hasAdopted: Bool = false
 
     init(_ machines: [Machine], ledger: Ledger) {
         self.machines = machines
@@ -74,6 +75,7 @@ final class Administrator {
             let program = ledger.pick(members)?.connect("adopt")
         else { return }
         command = program
+        hasAdopted = true
         for machine in machines { machine.disturb(for: .zero) }
         program.ask("room.adopt") { [unowned program] _ in program.close() }
     }

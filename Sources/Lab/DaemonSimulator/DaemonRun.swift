@@ -26,6 +26,8 @@ import MeshWire
 /// - Locks: no holder begins within a second of the end of another's lease, unless that one has
 ///   released the lock. Tokens grow, and without a fault nobody loses a lock or a place in the
 ///   queue.
+/// - Batches: writes that share a log entry keep their own conditions and revisions. The
+///   acknowledged ones outlast a power cut in the middle of their batch.
 /// - Presence: the ephemeral values of a node that is down go within 15 s, and in the end all nodes
 ///   have exactly those of the connected programs.
 package struct DaemonRun: Sendable {
@@ -84,6 +86,7 @@ package struct DaemonRun: Sendable {
             ChatWorkload(machines, ledger: ledger),
             FileWorkload(machines, ledger: ledger), ValueWorkload(ledger: ledger),
             LockWorkload(machines, ledger: ledger), PresenceWorkload(machines, ledger: ledger),
+            BatchWorkload(cluster, writesAreFinal: (policy ?? drawn) != .available),
         ]
         try await cluster.run(for: duration, isActive: true)
         let hasRecovered: Bool = try await cluster.run(for: .seconds(300)) {

@@ -72,15 +72,25 @@ final class FaultSchedule {
         await addFault()
     }
 
-    private func addFault() async {
-        let healthy: [Machine] = machines.filter {
-            $0.isResponsive && $0.stay != nil && !awaitsRepair($0)
+    /// Cuts the power of all machines, unless other faults have taken all but one.
+    func cutPower() async {
+        guard isSettled, healthy.count > 1, !administrator.isBusy else { return }
+        for machine in machines where machine.node != nil {
+            await stop(machine, .powerCut, for: ledger.seconds(1...8))
         }
+    }
+
+    private var healthy: [Machine] {
+        machines.filter { $0.isResponsive && $0.stay != nil && !awaitsRepair($0) }
+    }
+
+    /// A join that is under way could not tell whether a power cut or a removal has undone it.
+    private var isSettled: Bool { !machines.contains { $0.standing == .outside } }
+
+    private func addFault() async {
         guard healthy.count > 1, let machine = ledger.pick(healthy) else { return }
         // A long absence outlasts the 30 s for which sessions keep a participant.
         let duration: Duration = ledger.seconds(ledger.happens(0.3) ? 32...42 : 1...8)
-        // A join that is under way could not tell whether a power cut or a removal has undone it.
-        let isSettled: Bool = !machines.contains { $0.standing == .outside }
         switch ledger.number(in: 0...13) {
         case 0...3: cutOff(machine, for: duration)
         case 4...6: await stop(machine, .kill, for: duration)
@@ -97,10 +107,7 @@ final class FaultSchedule {
                 await stop(machine, .kill, for: duration)
             }
             await administrator.remove(machine, on: author)
-        case 12 where isSettled:
-            for machine in machines where machine.node != nil {
-                await stop(machine, .powerCut, for: ledger.seconds(1...8))
-            }
+        case 12: await cutPower()
         case 13 where isSettled: await machine.lose()
         default: break
         }

@@ -6,7 +6,7 @@ import MeshWire
 /// The `state` field of a room's record.
 ///
 /// ```
-/// genesis policy · 5 · format u8 (15) · hasPolicy u8 (· policy) ·
+/// genesis policy · 5 · format u8 (16) · hasPolicy u8 (· policy) ·
 /// [2 · roster | 3 · roster, if the node has a database | FF · removals, if it was removed or has left]
 /// ```
 /// Format 1 ends after the policy, or is empty. Formats 2 to 10 lack the 5 and their number, and format 11 may
@@ -15,7 +15,7 @@ struct RecordState {
     /// The format of the record and of the room's database.
     ///
     /// A version refuses any later one, whose database it would take for damaged.
-    private static let format: UInt8 = 15
+    private static let format: UInt8 = 16
 
     var genesisPolicy: MeshConsensus.PartitionPolicy = .available
     /// `nil` if nobody has chosen one.

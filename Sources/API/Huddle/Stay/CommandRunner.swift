@@ -10,6 +10,7 @@ import MeshWire
 /// ended may still happen, and its error then says so.
 package final class CommandRunner {
     static let timeout: Duration = .seconds(20)
+    package static let readTimeout: Duration = .seconds(10)
 
     /// A restarted node forms a view of its own after two seconds at the latest.
     private static let firstViewTimeout: Duration = .seconds(3)
@@ -77,24 +78,11 @@ package final class CommandRunner {
         }
     }
 
+    var fences: FenceScope { FenceScope(room: port.fenceRoom, inherited: inherited) }
+
     /// Returns the terms of a write that the current task makes, under the locks that it holds.
     func terms(isFinal: Bool?) throws(HuddleError) -> WriteTerms {
-        guard let inherited else {
-            throw HuddleError(
-                .refused,
-                "the environment variable \(Fence.variable) is malformed",
-                hint: "leave it as 'huddle lock' has set it, or unset it"
-            )
-        }
-        var terms: WriteTerms = WriteTerms(isFinal: isFinal)
-        for fence in inherited + Fence.held
-        where fence.room == port.fenceRoom && !terms.fences.contains(fence) {
-            terms.fences.append(fence)
-        }
-        guard terms.fences.count <= Fence.limit else {
-            throw HuddleError(.tooLarge, "a write can be under at most \(Fence.limit) locks")
-        }
-        return terms
+        try fences.terms(isFinal: isFinal)
     }
 
     /// Waits until the local state has everything that the room had accepted before this call.
@@ -102,16 +90,31 @@ package final class CommandRunner {
     /// With `isFinal`, only the primary side can tell; `nil` leaves that to the policy.
     package func catchUp(
         isFinal: Bool? = nil,
-        within timeout: Duration = .seconds(10)
+        within timeout: Duration = readTimeout
     ) async throws(HuddleError) {
         if port.isRecovering { try await waitForFirstView(within: timeout) }
-        let level: ReadLevel = isFinal ?? port.writesAreFinal ? .final : .linearizable
-        let event: Event? = await port.perform(within: timeout) { .read($0, level) }
+        let level: ReadLevel = readLevel(isFinal: isFinal)
+        try checkRead(await port.perform(within: timeout) { .read($0, level) })
+    }
+
+    /// The same for a caller without a task, on the terms of ``begin(_:as:within:completion:)``.
+    func beginCatchUp(completion: @escaping (Event?) -> Void) {
+        let request: RequestID = port.takeRequest()
+        let read: MeshEngine.Command = .read(request, readLevel(isFinal: nil))
+        begin(read, as: request, within: Self.readTimeout, completion: completion)
+    }
+
+    /// Throws unless the wait for a read has ended with its confirmation.
+    func checkRead(_ event: Event?) throws(HuddleError) {
         guard case .readReady(_, let result)? = event else {
             throw port.isStopping || Task.isCancelled
                 ? port.abandoned : .unresponsive("the room did not respond in time")
         }
         if case .failure(let failure) = result { throw primary.error(for: failure, isRead: true) }
+    }
+
+    private func readLevel(isFinal: Bool?) -> ReadLevel {
+        isFinal ?? port.writesAreFinal ? .final : .linearizable
     }
 
     /// Returns the result of a write whose wait has ended with `event`, or without one.

@@ -6,6 +6,9 @@ import MeshWire
 struct ValueImporter {
     /// The cost of the values in one command of a large import.
     private static let partBytes: Int = 128 << 10
+    /// The most parts that are under way together, and the time within which their number doubles.
+    private static let windowLimit: Int = 8
+    private static let quickWindow: Duration = .milliseconds(200)
     /// The most values, and their cost, of an import that is a single command; it may delete as many others.
     private static let singleCount: Int = ValueEdit.countLimit / 2
     private static let singleBytes: Int = 1 << 20
@@ -55,7 +58,12 @@ struct ValueImporter {
             .importValues(number, .begin(isReplacing: isReplacing)),
             isFinal: isFinal
         )
-        var rest: ArraySlice<(key: String, value: [UInt8])> = entries[...]
+        // In this order, each part adds pages of its own instead of rewriting all earlier ones.
+        var rest: ArraySlice<(key: String, value: [UInt8])> = entries.sorted {
+            $0.key.utf8.lexicographicallyPrecedes($1.key.utf8)
+        }[...]
+        var parts: [ImportStep] = []
+        var window: Int = 1
         while !rest.isEmpty {
             var edits: [ValueEdit] = []
             var size: Int = 0
@@ -66,17 +74,34 @@ struct ValueImporter {
                 size += Values.cost(of: key, byteCount: value.count)
                 if doomed[key]?.isEphemeral == false { deleted -= 1 }
             }
-            _ = try await submit(.part(partCount, edits), of: number)
+            let part: ImportStep = .part(partCount, edits)
             partCount += 1
+            guard rest.isEmpty || parts.count + 1 == window else {
+                parts.append(part)
+                continue
+            }
+            // On a slow link, the parts go singly, so that each has the whole timeout.
+            let start: Instant = await now
+            _ = try await submit(part, after: exchange(&parts, with: []), of: number)
+            window = await now - start < Self.quickWindow ? min(2 * window, Self.windowLimit) : 1
         }
         return (try await submit(.commit(parts: partCount), of: number), deleted)
     }
 
+    private var now: Instant { get async { await values.session.read(\.context.port.now) } }
+
     /// Submits a step, and after a failure frees what the room has staged.
-    private func submit(_ step: ImportStep, of number: UInt64) async throws(ValueError) -> Revision
-    {
+    private func submit(
+        _ step: ImportStep,
+        after earlier: [ImportStep] = [],
+        of number: UInt64
+    ) async throws(ValueError) -> Revision {
         do {
-            return try await values.write(.importValues(number, step), isFinal: isFinal)
+            return try await values.write(
+                .importValues(number, step),
+                after: earlier.map { .importValues(number, $0) },
+                isFinal: isFinal
+            )
         } catch {
             // If this fails too, the next import or the end of the participation does it.
             Task { [values, isFinal] in

@@ -11,6 +11,13 @@ package struct ValueListing: Sendable {
         package var values: [(key: String, value: Value)] {
             slice.entries.compactMap { entry in Value(entry.value).map { (entry.key, $0) } }
         }
+
+        /// Visits the same values without copying them.
+        package func forEachValue(
+            _ body: (_ key: RawSpan, _ bytes: RawSpan, Revision, _ isEphemeral: Bool) -> Void
+        ) {
+            slice.forEachValue { body($0, $1, Revision($2, ordinal: $3), $4) }
+        }
     }
 
     /// In the order of the keys; the first one is not empty.

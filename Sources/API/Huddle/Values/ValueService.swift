@@ -7,6 +7,7 @@ import MeshWire
 /// Reads and writes the values of one session, and feeds their changes to readers.
 final class ValueService {
     typealias Completion = @Sendable (Result<Revision, ValueError>) -> Void
+    typealias ReadCompletion = @Sendable (Result<Value?, HuddleError>) -> Void
 
     private let session: SessionContext
     private let commands: CommandRunner
@@ -15,11 +16,21 @@ final class ValueService {
     private lazy var report: @Sendable ((Event?, Completion)) -> Void = session.port.callback {
         [commands] event, completion in
         do throws(HuddleError) {
-            completion(.success(Revision(try commands.result(of: event).position)))
+            completion(.success(try commands.result(of: event).revision))
         } catch {
             completion(.failure(ValueError(error)))
         }
     }
+    /// The same for a read.
+    private lazy var reportRead: @Sendable ((Event?, String, ReadCompletion)) -> Void =
+        session.port.callback { [commands, session] event, key, completion in
+            do throws(HuddleError) {
+                try commands.checkRead(event)
+                completion(.success(try session.value(for: key)))
+            } catch {
+                completion(.failure(error))
+            }
+        }
 
     init(_ session: SessionContext) {
         self.session = session
@@ -29,10 +40,24 @@ final class ValueService {
     var table: ValueTable? { session.state?.values }
 
     /// Writes under the locks that the task holds; `isFinal` overrides the room's policy.
-    func write(_ command: RoomCommand, isFinal: Bool?) async throws(HuddleError) -> Revision {
-        Revision(
-            try await session.submit(command, terms: commands.terms(isFinal: isFinal)).position
-        )
+    ///
+    /// The `earlier` commands go first, without a wait between them. The first failure is thrown.
+    func write(
+        _ command: RoomCommand,
+        after earlier: [RoomCommand] = [],
+        isFinal: Bool?
+    ) async throws(HuddleError) -> Revision {
+        let terms: WriteTerms = try commands.terms(isFinal: isFinal)
+        var answers: [Event?] = []
+        for command in earlier { begin(command, terms: terms) { answers.append($0) } }
+        let last: Result<Committed, HuddleError>
+        do {
+            last = .success(try await session.submit(command, terms: terms))
+        } catch {
+            last = .failure(error)
+        }
+        for answer in answers { _ = try commands.result(of: answer) }
+        return try last.get().revision
     }
 
     /// The same for a participant that has no task, which would add a fifth to a daemon's work.
@@ -43,12 +68,22 @@ final class ValueService {
         isFinal: Bool?,
         completion: @escaping Completion
     ) throws(HuddleError) {
-        let terms: WriteTerms = try commands.terms(isFinal: isFinal)
+        begin(command, terms: try commands.terms(isFinal: isFinal)) { [report] in
+            report(($0, completion))
+        }
+    }
+
+    private func begin(
+        _ command: RoomCommand,
+        terms: WriteTerms,
+        completion: @escaping (Event?) -> Void
+    ) {
         let request: RequestID = session.port.takeRequest()
         commands.begin(
             .submit(request, command, session: session.id, level: .majority, terms: terms),
-            as: request
-        ) { [report] in report(($0, completion)) }
+            as: request,
+            completion: completion
+        )
     }
 
     func write(
@@ -63,15 +98,19 @@ final class ValueService {
         }
         defer { withExtendedLifetime(owner) {} }
         let terms: WriteTerms = try commands.terms(isFinal: isFinal)
-        return Revision(try await commands.run { .lease(.write($0, write, terms: terms)) }.position)
+        return try await commands.run { .lease(.write($0, write, terms: terms)) }.revision
     }
 
     /// Returns a value that is no older than this call.
     func current(_ key: String, isFinal: Bool?) async throws(HuddleError) -> Value? {
         try session.room.require()
         try await commands.catchUp(isFinal: isFinal)
-        try session.room.require()
-        return table?[key].flatMap(Value.init)
+        return try session.value(for: key)
+    }
+
+    /// The same without a task; `completion` is called later, as a job of its own.
+    func beginRead(of key: String, completion: @escaping ReadCompletion) {
+        commands.beginCatchUp { [reportRead] in reportRead(($0, key, completion)) }
     }
 
     /// Returns the changes under a prefix; with `replays`, they begin with the present values.
@@ -95,4 +134,15 @@ final class ValueService {
     }
 
     func finish() { for feed in exchange(&feeds, with: []) { feed.finish() } }
+}
+
+extension SessionContext {
+    fileprivate func value(for key: String) throws(HuddleError) -> Value? {
+        try room.require()
+        return state?.values[key].flatMap(Value.init)
+    }
+}
+
+extension Committed {
+    fileprivate var revision: Revision { Revision(position, ordinal: ordinal) }
 }

@@ -68,6 +68,18 @@ public struct Values: Sendable {
             )) != nil
     }
 
+    /// Begins to read the current value of a key in the room's own session, like `beginWrite`.
+    package static func beginRead(
+        of key: String,
+        on node: isolated Node,
+        completion: @escaping @Sendable (Result<Value?, HuddleError>) -> Void
+    ) -> Bool {
+        let stay: RoomStay = node.currentStay.resolve(on: node)
+        guard stay.sessions.isInShared else { return false }
+        stay.hubs[.shared].values.beginRead(of: key, completion: completion)
+        return true
+    }
+
     /// Deletes a value if it is as `expected`; with `mergeable`, any side of a partition does.
     public func delete(
         _ key: String,
@@ -196,10 +208,14 @@ public struct Values: Sendable {
         try await write(command, isFinal: mergeable ? false : nil)
     }
 
-    func write(_ command: RoomCommand, isFinal: Bool?) async throws(ValueError) -> Revision {
+    func write(
+        _ command: RoomCommand,
+        after earlier: [RoomCommand] = [],
+        isFinal: Bool?
+    ) async throws(ValueError) -> Revision {
         do {
             return try await session.perform { hub throws(HuddleError) in
-                try await hub.values.write(command, isFinal: isFinal)
+                try await hub.values.write(command, after: earlier, isFinal: isFinal)
             }
         } catch {
             throw ValueError(error)
@@ -212,7 +228,7 @@ extension Values.Expectation {
         switch self {
         case .anything: .anything
         case .absent: .absent
-        case .revision(let revision): .version(revision.position)
+        case .revision(let revision): .version(revision.position, ordinal: revision.ordinal)
         case .value(let bytes): .value(bytes)
         }
     }

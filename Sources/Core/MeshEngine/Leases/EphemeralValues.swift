@@ -130,7 +130,7 @@ struct EphemeralValues: Sendable {
         guard stored?.content != .bytes(value) else { return nil }
         return .putEphemeral(
             key: slot.key,
-            expected: stored.map { .version($0.version) } ?? .absent,
+            expected: stored.map { .version($0.version, ordinal: $0.ordinal) } ?? .absent,
             value: value
         )
     }

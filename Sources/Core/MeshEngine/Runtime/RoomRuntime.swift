@@ -20,6 +20,11 @@ final class RoomRuntime {
     private var base: RoomRecord
     private var observer: RoomObserver = RoomObserver(seen: .empty)
     private var operations: Operations = Operations()
+    private var batcher: WriteBatcher = WriteBatcher()
+    private var writeSchedule: BatchSchedule = BatchSchedule()
+    private var readBatcher: ReadBatcher = ReadBatcher()
+    private var readSchedule: BatchSchedule = BatchSchedule()
+    private var refusedWrites: [(request: RequestID, failure: SubmitFailure)] = []
     /// The number of the last command that set this process's profile.
     private var profileSequence: UInt64 = 0
     private var leases: Leases = Leases()
@@ -184,6 +189,7 @@ final class RoomRuntime {
 
     /// Leaves the view; a server that `isFinal` gives up its vote.
     func leave(isFinal: Bool, now: Instant) {
+        submit(batcher.take(), now: now)
         if isFinal { consensus.resignAsServer() }
         consensus.leave(now: now)
     }
@@ -229,7 +235,11 @@ final class RoomRuntime {
     // MARK: Commands and reads
 
     /// The requests that have no answer yet, oldest first.
-    var waitingRequests: [(request: RequestID, isRead: Bool)] { operations.waitingRequests }
+    var waitingRequests: [(request: RequestID, isRead: Bool)] {
+        operations.waitingRequests
+            + (refusedWrites.map(\.request) + batcher.requests).map { ($0, false) }
+            + readBatcher.requests.map { ($0, true) }
+    }
 
     /// Whether the room shows no profile of this process, and none is on its way.
     var lacksProfile: Bool {
@@ -253,20 +263,28 @@ final class RoomRuntime {
         let isFinal: Bool =
             command.demandsPrimary || !terms.fences.isEmpty
             || command.isPromise && terms.isFinal ?? standing.writesAreFinal
-        var record: MeshConsensus.Command = MeshConsensus.Command(
-            type: command.type.rawValue,
-            level: needsDisk(command, in: session) ? .durable : level,
-            requiresPrimary: isFinal,
-            origin: Origin(process),
-            sequence: operations.nextSequence,
-            acknowledgedUpTo: operations.acknowledgedUpTo,
+        let target: WriteBatcher.Target = WriteBatcher.Target(
             session: session,
-            payload: command.payload,
-            signature: []
+            level: needsDisk(command, in: session) ? .durable : level
         )
+        if let request, isFinal, WriteBatch.admits(command) {
+            submit(
+                batcher.add(command, fences: terms.fences, to: target, for: request),
+                now: now
+            )
+            if batcher.isFull { submit(batcher.take(), now: now) }
+            return nil
+        }
+        submit(batcher.take(), now: now)
+        var record: MeshConsensus.Command = makeRecord(for: target, isFinal: isFinal)
+        record.type = command.type.rawValue
+        record.payload = command.payload
         record.fences = terms.fences
         do {
-            operations.submitted(try consensus.submit(record, now: now), request: request)
+            operations.submitted(
+                try consensus.submit(record, now: now),
+                requests: request.map { [$0] } ?? []
+            )
             if command.type == .setProfile { profileSequence = record.sequence }
             return nil
         } catch {
@@ -274,12 +292,61 @@ final class RoomRuntime {
         }
     }
 
-    func read(_ level: ReadLevel, for request: RequestID, now: Instant) {
-        operations.reading(consensus.read(level, now: now), request: request)
+    /// Submits the collected writes and reads if they are due, and returns the writes that consensus has refused.
+    func flushBatches(now: Instant) -> [(request: RequestID, failure: SubmitFailure)] {
+        if writeSchedule.isDue(batcher.requests.count, beside: operations, now: now) {
+            submit(batcher.take(), now: now)
+        }
+        if readSchedule.isDue(readBatcher.requests.count, beside: operations, now: now) {
+            submit(readBatcher.take(), now: now)
+        }
+        return exchange(&refusedWrites, with: [])
     }
 
-    /// Takes the answer to a ticket, and returns the request that has waited for it.
-    func takeRequest(for ticket: Ticket) -> RequestID? { operations.answered(ticket) }
+    var batchDeadline: Instant? { earliest(writeSchedule.deadline, readSchedule.deadline) }
+
+    func read(_ level: ReadLevel, for request: RequestID, now: Instant) {
+        submit(readBatcher.add(request, level: level), now: now)
+    }
+
+    /// Takes the answer to a ticket, and returns the requests that have waited for it.
+    func takeRequests(for ticket: Ticket) -> [RequestID] { operations.answered(ticket) }
+
+    private func submit(_ batch: WriteBatcher.Batch?, now: Instant) {
+        guard let batch else { return }
+        var record: MeshConsensus.Command = makeRecord(for: batch.target, isFinal: true)
+        batch.writes.fill(&record)
+        do {
+            let ticket: Ticket = try consensus.submit(record, now: now)
+            operations.submitted(ticket, requests: batch.requests)
+            writeSchedule.didSubmit(ticket)
+        } catch {
+            refusedWrites += batch.requests.map { ($0, .refused(error)) }
+        }
+    }
+
+    private func submit(_ batch: ReadBatcher.Batch?, now: Instant) {
+        guard let batch else { return }
+        let ticket: Ticket = consensus.read(batch.level, now: now)
+        operations.reading(ticket, requests: batch.requests)
+        readSchedule.didSubmit(ticket)
+    }
+
+    /// Returns the next command, without its content.
+    private func makeRecord(for target: WriteBatcher.Target, isFinal: Bool) -> MeshConsensus.Command
+    {
+        MeshConsensus.Command(
+            type: 0,
+            level: target.level,
+            requiresPrimary: isFinal,
+            origin: Origin(process),
+            sequence: operations.nextSequence,
+            acknowledgedUpTo: operations.acknowledgedUpTo,
+            session: target.session,
+            payload: [],
+            signature: []
+        )
+    }
 
     /// Returns whether a command must be refused while no member has a disk.
     ///

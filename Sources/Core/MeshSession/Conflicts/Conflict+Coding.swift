@@ -2,7 +2,7 @@ import MeshWire
 
 // id       = session 16 · subject u8 · text key
 // conflict = id · known u8 (· content) · side · lost: side …
-// side     = present u8 (· content) · author 16 · version 24
+// side     = u8: 1 present, 2 × ordinal (· content) · author 16 · version 24
 // receipt  = id · lostCount u32
 
 extension Conflict.ID {
@@ -55,7 +55,7 @@ extension Conflict {
 
 extension Conflict.Side {
     fileprivate func write(to writer: inout ByteWriter) {
-        writer.write(flag: content != nil)
+        writer.write(flag: content != nil, ordinal: ordinal)
         if let content { writer.write(content) }
         writer.write(author)
         writer.write(version)
@@ -63,10 +63,12 @@ extension Conflict.Side {
 
     @_lifetime(reader: copy reader)
     fileprivate init(reading reader: inout ByteReader) throws(WireError) {
+        let (isPresent, ordinal): (Bool, UInt8) = try reader.readFlagAndOrdinal()
         self.init(
-            content: try reader.readFlag() ? try reader.readContent() : nil,
+            content: isPresent ? try reader.readContent() : nil,
             author: try reader.read(),
-            version: try reader.readPosition()
+            version: try reader.readPosition(),
+            ordinal: ordinal
         )
     }
 }

@@ -49,13 +49,19 @@ package struct Conflict: Hashable, Sendable {
         let stored: StoredValue
 
         /// `content` is `nil` for a deletion; an unknown author or version is zero.
-        package init(content: ValueContent?, author: ParticipantID, version: Position) {
+        package init(
+            content: ValueContent?,
+            author: ParticipantID,
+            version: Position,
+            ordinal: UInt8 = 0
+        ) {
             var value: StoredValue = StoredValue(
                 content: content ?? .bytes([]),
                 version: version,
                 author: author
             )
             value.isEphemeral = content == nil
+            value.ordinal = ordinal
             stored = value
         }
 
@@ -69,6 +75,7 @@ package struct Conflict: Hashable, Sendable {
         package var author: ParticipantID { stored.author }
         /// Where it was written on its branch; zero if that is not known.
         package var version: Position { stored.version }
+        package var ordinal: UInt8 { stored.ordinal }
         var byteCount: Int { (content?.byteCount ?? 0) + 48 }
 
         package static func == (left: Side, right: Side) -> Bool {

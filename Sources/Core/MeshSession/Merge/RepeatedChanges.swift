@@ -6,8 +6,14 @@ struct RepeatedChanges {
     /// Whether the other branch has run a write too, or only knows that its origin has had an answer.
     enum Certainty { case certain, possible }
 
-    private var winner: [Position: Certainty] = [:]
-    private var loser: [Position: Certainty] = [:]
+    /// Where a write ran.
+    private struct Run: Hashable {
+        let position: Position
+        let ordinal: UInt8
+    }
+
+    private var winner: [Run: Certainty] = [:]
+    private var loser: [Run: Certainty] = [:]
     /// The loser's runs of the writes whose origins are its members.
     private var local: Set<Position> = []
     private var sums: [ValueSlot: Int64] = [:]
@@ -21,41 +27,62 @@ struct RepeatedChanges {
 
     init(_ commands: [LosingBranch.RepeatedCommand]) {
         for record in commands {
-            let records: [ResultRecord] = record.results.compactMap {
-                try? ResultRecord(decoding: $0)
+            let parts: [Command]? = record.command?.parts
+            let results: [[[UInt8]]] = record.results.map { bytes in
+                WriteBatch.results(in: bytes)?.map(\.encoded) ?? [bytes]
             }
-            let results: [CommandResult] = records.map(\.result)
-            var deletions: [ValueSlot] = records.flatMap(\.deletions)
-            guard !results.contains(where: { if case .refused = $0 { true } else { false } }) else {
-                continue
-            }
-            let change: RoomCommand? = record.command.flatMap {
-                try? RoomCommand(type: $0.type, payload: $0.payload)
-            }
-            if let change, let session = record.command?.session {
-                written.formUnion(Self.keys(writtenBy: change).map { ValueSlot(session, $0) })
-                deletions += change.deletedKeys.map { ValueSlot(session, $0) }
-                if case .add(let key, let amount) = change {
-                    sums[ValueSlot(session, key), default: 0] &+= amount
-                }
-            }
-            note(deletions, by: record)
-            switch (change, results.first) {
-            case (.put?, _), (.compareAndSet?, _), (.edit?, _), (.importValues(_, .commit)?, _),
-                (nil, .stored?):
-                note(record)
-            case (nil, .counted?): hasUnknownSums = true
-            default: break
+            for ordinal in 0..<(parts?.count ?? results.map(\.count).max() ?? 1) {
+                add(
+                    parts?[ordinal],
+                    results: results.compactMap { $0.dropFirst(ordinal).first },
+                    ordinal: UInt8(truncatingIfNeeded: ordinal),
+                    of: record
+                )
             }
         }
     }
 
-    private mutating func note(_ record: LosingBranch.RepeatedCommand) {
+    /// Notes a command, or one write of a batch.
+    private mutating func add(
+        _ command: Command?,
+        results encoded: [[UInt8]],
+        ordinal: UInt8,
+        of record: LosingBranch.RepeatedCommand
+    ) {
+        let records: [ResultRecord] = encoded.compactMap { try? ResultRecord(decoding: $0) }
+        let results: [CommandResult] = records.map(\.result)
+        var deletions: [ValueSlot] = records.flatMap(\.deletions)
+        guard !results.contains(where: { if case .refused = $0 { true } else { false } }) else {
+            return
+        }
+        let change: RoomCommand? = command.flatMap {
+            try? RoomCommand(type: $0.type, payload: $0.payload)
+        }
+        if let change, let session = command?.session {
+            written.formUnion(Self.keys(writtenBy: change).map { ValueSlot(session, $0) })
+            deletions += change.deletedKeys.map { ValueSlot(session, $0) }
+            if case .add(let key, let amount) = change {
+                sums[ValueSlot(session, key), default: 0] &+= amount
+            }
+        }
+        note(deletions, by: record)
+        switch (change, results.first) {
+        case (.put?, _), (.compareAndSet?, _), (.edit?, _), (.importValues(_, .commit)?, _),
+            (nil, .stored?):
+            note(record, ordinal: ordinal)
+        case (nil, .counted?): hasUnknownSums = true
+        default: break
+        }
+    }
+
+    private mutating func note(_ record: LosingBranch.RepeatedCommand, ordinal: UInt8) {
         let certainty: Certainty =
             record.onWinner == nil || record.onLoser == nil ? .possible : .certain
-        if let position = record.onWinner { winner[position] = certainty }
+        if let position = record.onWinner {
+            winner[Run(position: position, ordinal: ordinal)] = certainty
+        }
         guard let position = record.onLoser else { return }
-        loser[position] = certainty
+        loser[Run(position: position, ordinal: ordinal)] = certainty
         if record.isOriginOnLoser { local.insert(position) }
     }
 
@@ -100,13 +127,14 @@ struct RepeatedChanges {
     func mayHaveWritten(_ slot: ValueSlot) -> Bool { written.contains(slot) }
 
     /// Returns `nil` unless a register of the winner comes from a write that the loser may have run too.
-    func onWinner(_ value: StoredValue) -> Certainty? {
-        if case .bytes = value.content { winner[value.version] } else { nil }
-    }
+    func onWinner(_ value: StoredValue) -> Certainty? { Self.run(of: value).flatMap { winner[$0] } }
 
     /// Returns `nil` unless a register of the loser comes from a write that the winner may have run too.
-    func onLoser(_ value: StoredValue) -> Certainty? {
-        if case .bytes = value.content { loser[value.version] } else { nil }
+    func onLoser(_ value: StoredValue) -> Certainty? { Self.run(of: value).flatMap { loser[$0] } }
+
+    private static func run(of value: StoredValue) -> Run? {
+        guard case .bytes = value.content else { return nil }
+        return Run(position: value.version, ordinal: value.ordinal)
     }
 
     func isWriterOnLoser(_ value: StoredValue) -> Bool { local.contains(value.version) }

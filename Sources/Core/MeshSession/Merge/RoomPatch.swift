@@ -15,7 +15,7 @@ import MeshWire
 ///              left:    participant 16 · removed u8 …
 ///              joined:  participant 16 · process 48 …
 ///              bans:    node 32 …   kicked: participant 16 …
-///              values:  text key · present u8 (· content · author 16 · version 24) …
+///              values:  text key · u8: 1 present, 2 × ordinal (· content · author 16 · version 24) …
 ///              removed: attachment 16 …   added: record as in a snapshot …
 ///              lowestRevision 24
 /// conflicts: conflict …        settled: id …        (see Conflict+Coding.swift)
@@ -49,11 +49,13 @@ struct RoomPatch: Hashable, Sendable {
         var author: ParticipantID
         /// The entry that wrote it on the losing branch; zero if the merge itself makes the value.
         var version: Position = .zero
+        var ordinal: UInt8 = 0
 
         /// `merge` is the position of the merge entry, or zero while that is pending.
         func update(at merge: Position) -> ValueTable.Update {
             let version: Position = version == .zero ? merge : version
-            return (key, content.map { StoredValue(content: $0, version: version, author: author) })
+            let writer: ValueWriter = ValueWriter(author: author, isFinal: false, ordinal: ordinal)
+            return (key, content.map { writer.value($0, version: version) })
         }
     }
 
@@ -243,7 +245,7 @@ extension RoomPatch.Session {
         writer.writeCount(values.count)
         for value in values {
             writer.writeString(value.key)
-            writer.write(flag: value.content != nil)
+            writer.write(flag: value.content != nil, ordinal: value.ordinal)
             guard let content = value.content else { continue }
             writer.write(content)
             writer.write(value.author)
@@ -281,7 +283,8 @@ extension RoomPatch.Session {
         }
         for _ in 0..<(try reader.readCount(limit: 2 * limits.keys)) {
             let key = try reader.readString(limit: Limits.keyBytes)
-            guard try reader.readFlag() else {
+            let (isPresent, ordinal): (Bool, UInt8) = try reader.readFlagAndOrdinal()
+            guard isPresent else {
                 values.append(.init(key: key, content: nil, author: .zero))
                 continue
             }
@@ -290,7 +293,8 @@ extension RoomPatch.Session {
                     key: key,
                     content: try reader.readContent(),
                     author: try reader.read(),
-                    version: hasRevisions ? try reader.readPosition() : .zero
+                    version: hasRevisions ? try reader.readPosition() : .zero,
+                    ordinal: ordinal
                 )
             )
         }

@@ -14,7 +14,9 @@ extension RoomState {
             let outcomes = branch.commands.map { _ in MergeOutcome.superseded }
             return MergePlan(outcomes: outcomes, patch: [])
         }
-        return RoomMerge(branch, ours: self, theirs: AbandonedWrites(branch).undone(in: theirs))
+        return BatchMerge(branch) {
+            RoomMerge($0, ours: self, theirs: AbandonedWrites($0).undone(in: theirs))
+        }
     }
 
     package mutating func stage(_ page: any Page, at position: Position) {

@@ -86,7 +86,8 @@ struct TableMerge: Sendable {
                     key: entry.key,
                     content: isKept ? entry.value.content : nil,
                     author: isKept ? entry.value.author : .zero,
-                    version: isKept ? entry.value.version : .zero
+                    version: isKept ? entry.value.version : .zero,
+                    ordinal: isKept ? entry.value.ordinal : 0
                 ),
                 limits: limits,
                 space: &freed

@@ -127,7 +127,8 @@ struct ValueMerge: Sendable {
                 key: key,
                 content: theirs?.content,
                 author: theirs?.author ?? .zero,
-                version: theirs?.version ?? .zero
+                version: theirs?.version ?? .zero,
+                ordinal: theirs?.ordinal ?? 0
             )
         case .join(let content):
             record(.joined, of: key, in: pair.theirs.id)

@@ -3,7 +3,7 @@ import MeshWire
 /// A key and its value, encoded as in a page.
 ///
 /// ```
-/// version position 24 · author 16 · flags u8 (1 ephemeral, 2 final) · key length u16 · key · content
+/// version position 24 · author 16 · flags u8 (1 ephemeral, 2 final, 4 × ordinal) · key length u16 · key · content
 /// ```
 ///
 /// A version of zero is *pending*. It stands for the entry that will commit an import or a merge,
@@ -31,16 +31,16 @@ struct ValueRecord: Sendable {
         var writer: ByteWriter = ByteWriter(capacity: cost)
         writer.write(value.version)
         writer.write(value.author)
-        writer.write(UInt8(value.isEphemeral ? 1 : value.isFinal ? 2 : 0))
+        writer.write(value.ordinal << 2 | (value.isEphemeral ? 1 : value.isFinal ? 2 : 0))
         writer.write(UInt16(key.utf8.count))
-        writer.write(Array(key.utf8))
+        writer.write(key.utf8)
         writer.write(value.content)
         self.init(in: writer.bytes, range: 0..<writer.count, cost: cost, stamp: .zero)
     }
 
     var byteCount: Int { range.count }
     var key: ArraySlice<UInt8> { Self.key(in: bytes, at: range.lowerBound) }
-    var isEphemeral: Bool { bytes[range.lowerBound + Self.flagOffset] == 1 }
+    var isEphemeral: Bool { bytes[range.lowerBound + Self.flagOffset] & 1 != 0 }
     var totals: ValueTotals { ValueTotals(cost: cost, isEphemeral: isEphemeral) }
     var isPending: Bool { version == .zero }
 
@@ -59,6 +59,25 @@ struct ValueRecord: Sendable {
         return entry
     }
 
+    /// Passes on the key and the value without copying them, unless it is a counter or a set.
+    func visit(_ visitor: ValueTable.Visitor) {
+        let key: Range<Int> = key.indices
+        var content: ByteReader = ByteReader(
+            bytes.raw.extracting(key.upperBound..<range.upperBound)
+        )
+        guard (try? content.read(UInt8.self)) == 0,
+            let count = try? content.readCount(limit: byteCount)
+        else { return }
+        let ordinal: UInt8 = bytes[range.lowerBound + Self.flagOffset] >> 2
+        visitor(
+            bytes.raw.extracting(key),
+            bytes.raw.extracting(range.suffix(count)),
+            version,
+            ordinal,
+            isEphemeral
+        )
+    }
+
     /// Returns the key of the record that starts at `offset`.
     static func key(in bytes: [UInt8], at offset: Int) -> ArraySlice<UInt8> {
         let start: Int = offset + keyOffset
@@ -71,7 +90,7 @@ struct ValueRecord: Sendable {
         let author: ParticipantID = try reader.read()
         let flags: UInt8 = try reader.read()
         let length: Int = Int(try reader.read(UInt16.self))
-        guard flags <= 2, length <= Limits.keyBytes,
+        guard flags & 3 != 3, flags >> 2 < WriteBatch.countLimit, length <= Limits.keyBytes,
             let key = String(validUTF8: try reader.readBytes(length)[...])
         else { throw .invalid(at: reader.offset) }
         var value: StoredValue = StoredValue(
@@ -79,8 +98,9 @@ struct ValueRecord: Sendable {
             version: version,
             author: author
         )
-        value.isEphemeral = flags == 1
-        value.isFinal = flags == 2
+        value.isEphemeral = flags & 1 != 0
+        value.isFinal = flags & 2 != 0
+        value.ordinal = flags >> 2
         return ValueTable.Entry(key: key, value: value)
     }
 

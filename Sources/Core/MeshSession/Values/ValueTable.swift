@@ -1,5 +1,5 @@
 import MeshConsensus
-import MeshWire
+package import MeshWire
 
 /// The values of a session, sorted by the bytes of their keys.
 ///
@@ -16,6 +16,10 @@ package struct ValueTable: Hashable, Sendable {
     /// A key's new value, or `nil` to remove it.
     typealias Update = (key: String, value: StoredValue?)
 
+    package typealias Visitor = (
+        _ key: RawSpan, _ bytes: RawSpan, _ version: Position, _ ordinal: UInt8, _ isEphemeral: Bool
+    ) -> Void
+
     /// Some consecutive entries, which are decoded only on demand.
     package struct Slice: Sendable {
         fileprivate let page: StampedPage
@@ -24,6 +28,11 @@ package struct ValueTable: Hashable, Sendable {
         /// The memory that it keeps alive.
         package var byteCount: Int { page.page.bytes.count }
         package var entries: [Entry] { indices.map { page[$0].entry } }
+
+        /// Visits the values that are bytes, without copying them.
+        package func forEachValue(_ visitor: Visitor) {
+            for index in indices { page[index].visit(visitor) }
+        }
     }
 
     private(set) var directory: PageDirectory = PageDirectory()
@@ -109,11 +118,12 @@ package struct ValueTable: Hashable, Sendable {
         {
             return
         }
-        var rest: ArraySlice<(key: ArraySlice<UInt8>, record: ValueRecord?)> = updates.map {
-            key,
-            value in
-            (key: ArraySlice(key.utf8), record: value.map { ValueRecord(key, $0) })
-        }.sorted { $0.key.lexicographicallyPrecedes($1.key) }[...]
+        var changes: [(key: ArraySlice<UInt8>, record: ValueRecord?)] = updates.map { key, value in
+            let record: ValueRecord? = value.map { ValueRecord(key, $0) }
+            return (record?.key ?? ArraySlice(key.utf8), record)
+        }
+        changes.sort { $0.key.lexicographicallyPrecedes($1.key) }
+        var rest: ArraySlice<(key: ArraySlice<UInt8>, record: ValueRecord?)> = changes[...]
         while let first = rest.first?.key {
             let index: Int = directory.index(forKey: first)
             let limit: ArraySlice<UInt8>? =

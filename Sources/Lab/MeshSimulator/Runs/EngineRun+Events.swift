@@ -99,7 +99,7 @@ extension EngineRun {
         guard case .success(let committed) = result else { return }
         if isFinal, kind.isValueWrite { try answerFinal(request, at: committed.position, to: life) }
         switch committed.result {
-        case .refused(.versionMismatch(let current)):
+        case .refused(.versionMismatch(let current, _)):
             let outcome = current == nil ? Linearizability.Outcome.held(0) : .refused
             return history.answer(request, outcome, at: committed.position)
         case .refused: return history.void(request, at: committed.position)

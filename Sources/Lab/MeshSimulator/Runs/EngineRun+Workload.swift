@@ -17,7 +17,8 @@ extension EngineRun {
             return
         }
         switch draw.next() % 12 {
-        case 0..<3: try write(index)
+        case 0..<2: try write(index)
+        case 2: try writeBatch(index, state)
         case 3..<5: try compareAndSet(index, state)
         case 5:
             let request = takeRequest(index, .read)
@@ -73,6 +74,15 @@ extension EngineRun {
             ),
             on: index
         )
+    }
+
+    /// Writes several times at one instant, so that final writes share a log entry.
+    private func writeBatch(_ index: Int, _ state: RoomSession) throws(Violation) {
+        try write(index)
+        guard draw.happens(0.5) else { return }
+        try write(index)
+        try compareAndSet(index, state)
+        try write(index)
     }
 
     private func compareAndSet(_ index: Int, _ state: RoomSession) throws(Violation) {
