@@ -46,6 +46,8 @@ struct CallTable<State: ReplicableState> {
     private var provisional: [Call] = []
 
     var count: Int { queued.count + sent.count + provisional.count + (parked?.calls.count ?? 0) }
+    /// The calls that are not in the log yet, apart from a parked batch.
+    var unwrittenCount: Int { queued.count + sent.count }
     var provisionalTokens: Set<UInt64> { Set(provisional.map(\.request.token)) }
     var hasProvisional: Bool { !provisional.isEmpty }
 

@@ -24,6 +24,9 @@ actor MachineDriver<State: ReplicableState> {
     private var written: CommandID
     /// Why the snapshot that is due cannot be stored, as of this end of the log.
     private var obstacle: (error: HuddleError, mark: LogMark)?
+    /// The calls that were open when the last batch was answered, and until when the next one waits for as many.
+    private var expected: (count: Int, until: Instant) = (0, .distantPast)
+    private var linger: Task<Void, Never>?
 
     init(port: MachinePort, store: ReplicaStore<State>, view: LogView, writer: UInt64) {
         self.port = port
@@ -51,6 +54,7 @@ actor MachineDriver<State: ReplicableState> {
         return try await withTaskCancellationHandler {
             try await withCheckedThrowingContinuation { continuation in
                 calls.add(request, continuation)
+                if calls.unwrittenCount >= expected.count { linger?.cancel() }
                 armTimer(for: request.deadline)
                 startJobs()
             }
@@ -175,6 +179,7 @@ actor MachineDriver<State: ReplicableState> {
     // MARK: Writing
 
     private func writeNextBatch() async {
+        await waitForCallers()
         await saveSnapshotIfDue()
         if !view.isPrimary, let current = try? await port.view() { adopt(current) }
         guard isNeeded(.write), let batch = takeBatch() else { return }
@@ -187,6 +192,7 @@ actor MachineDriver<State: ReplicableState> {
             if written.writer == batch.commands.writer {
                 written = CommandID(writer: written.writer, number: batch.commands.last)
             }
+            expected = (calls.unwrittenCount, port.now + BatchSchedule.linger)
             calls.commitBatch(isFinal: batch.isFinal, in: view)
             startJobs()
             await saveSnapshotIfDue()
@@ -195,6 +201,14 @@ actor MachineDriver<State: ReplicableState> {
             replaceWriter()
             calls.failBatch(with: error)
         }
+    }
+
+    /// Lets the callers of the last batch join the next one, for the reason that `BatchSchedule` gives.
+    private func waitForCallers() async {
+        guard calls.unwrittenCount < expected.count, port.now < expected.until else { return }
+        linger = Task { await port.sleep(until: expected.until) }
+        await linger?.value
+        linger = nil
     }
 
     private func takeBatch() -> CallTable<State>.Batch? {

@@ -11,6 +11,8 @@ struct MachinePort: Sendable {
 
     var now: Instant { session.node.instant }
 
+    var fences: FenceScope { get async { await session.stay.run { $0.commands.fences } } }
+
     var ending: HuddleError { get async { await session.read(\.machine.ending) } }
 
     func views() async -> MailboxSequence<LogView> { await session.read { $0.machine.subscribe() } }
@@ -56,13 +58,6 @@ struct MachinePort: Sendable {
     func rejoin() async throws(HuddleError) {
         try await session.stay.run { stay throws(HuddleError) in
             try await stay.sessions.join(session.id)
-        }
-    }
-
-    /// Returns the terms of a command that the current task submits.
-    func terms(isFinal: Bool?) async throws(HuddleError) -> WriteTerms {
-        try await session.stay.run { stay throws(HuddleError) in
-            try stay.commands.terms(isFinal: isFinal)
         }
     }
 

@@ -7,6 +7,8 @@ public import Observation
 /// It runs while the program holds it or one of its sequences.
 public final class Replicated<State: ReplicableState>: Observable, Sendable {
     private let port: MachinePort
+    /// Spares each command a visit to the node's thread.
+    private let fences: FenceScope
     private let store: ReplicaStore<State>
     private let driver: MachineDriver<State>
 
@@ -20,6 +22,7 @@ public final class Replicated<State: ReplicableState>: Observable, Sendable {
         let replica = StateReplica(initial)
         let (view, writer): (LogView, UInt64) = try await port.open(with: replica.snapshot())
         self.port = port
+        fences = await port.fences
         store = ReplicaStore(replica)
         driver = MachineDriver(port: port, store: store, view: view, writer: writer)
         try await driver.synchronize(with: view)
@@ -110,7 +113,7 @@ public final class Replicated<State: ReplicableState>: Observable, Sendable {
             token: port.session.node.sends.takeRequest(),
             command: decoded,
             payload: payload,
-            terms: try await port.terms(
+            terms: try fences.terms(
                 isFinal: requiringPrimary ? true : mergeable ? false : nil
             ),
             deadline: port.now + min(max(timeout, .zero), .seconds(1_000_000_000))
