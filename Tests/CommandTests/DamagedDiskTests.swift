@@ -14,7 +14,10 @@ struct DamagedDiskTests {
     @Test(
         "a member that has lost a write does not outvote the one that still has it",
         arguments: [
-            "truncate -s $(stat -c %s backup/*-wal) \(rooms)/*-wal",
+            "truncate -s $(stat -c %s backup/*-wal) \(rooms)/*-wal; cp backup/*-log \(rooms)",
+            "truncate -s 10 \(rooms)/*-log",
+            "rm \(rooms)/*-log",
+            "printf damage | dd of=$(ls \(rooms)/*-log) bs=1 seek=20 conv=notrunc",
             "rm -r \(rooms); cp -a backup \(rooms)",
             "cp -a backup/. \(rooms)",
             "cp -a backup/*.db* \(rooms)",
@@ -91,7 +94,7 @@ struct DamagedDiskTests {
 
     @Test(
         "files that are deleted while in use are written again",
-        arguments: ["*.db", "*-wal", "*"]
+        arguments: ["*.db", "*-wal", "*-log", "*"]
     )
     func deleted(files: String) throws {
         let room = try Household(["ada"])

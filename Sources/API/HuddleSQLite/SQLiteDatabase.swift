@@ -69,7 +69,7 @@ final class SQLiteDatabase: StateDatabase {
     func restoreIfDeleted() throws(DatabaseError) -> Bool {
         try file.withLock { file throws(DatabaseError) in
             guard let path = file?.path, file?.isInPlace == false,
-                let state = try file.take()?.contents().state
+                let state = try file.take()?.contents()
             else { return false }
             Self.moveAside(path)
             let fresh: StateFile = try StateFile(path)
@@ -87,21 +87,22 @@ final class SQLiteDatabase: StateDatabase {
     }
 
     func close() {
-        file.withLock { $0 = nil }
+        file.withLock { $0.take()?.close() }
         countAtFailure.withLock { $0 = nil }
     }
 
-    /// Renames a database and its journal without replacing an earlier one, and returns the new path.
+    /// Renames a database and its journals without replacing an earlier one, and returns the new path.
     @discardableResult
     private static func moveAside(_ path: String) -> String {
         let manager: FileManager = .default
         var (target, number): (String, Int) = (path + ".damaged", 1)
-        while ["", "-wal"].contains(where: { manager.fileExists(atPath: target + $0) }) {
+        let suffixes: [String] = ["", "-wal", RedoLog.suffix]
+        while suffixes.contains(where: { manager.fileExists(atPath: target + $0) }) {
             number += 1
             target = path + ".damaged\(number)"
         }
         // If a file stays, the next write reports it.
-        for suffix in ["", "-wal"] {
+        for suffix in suffixes {
             try? manager.moveItem(atPath: path + suffix, toPath: target + suffix)
         }
         for other in [path + "-shm", WriteMark(ofDatabase: path).path] {

@@ -4,11 +4,15 @@ import HuddleStorage
 import MeshConsensus
 import MeshStore
 
-/// Keeps a room's `StoredState` in tables of blobs; each write is one synced WAL transaction.
+/// Keeps a room's `StoredState` in tables of blobs, and its latest entries in a `RedoLog`.
 ///
-/// The second row of the `header` table counts the writes, as the file's `WriteMark` does. The table
-/// `page` is added for the first page.
+/// A write is either one record of that log, or one synced WAL transaction that also takes over the log's
+/// records. The second row of the `header` table counts the writes up to that transaction, and the file's
+/// `WriteMark` counts all of them. The table `page` is added for the first page.
 final class StateFile {
+    /// The writes that only the log has, and the number of all writes.
+    private typealias Tail = (logged: LoggedWrite?, writeCount: UInt64?)
+
     /// The `user_version` of the files that this version writes.
     private static let format: Int = 1
     /// The time for which a mark may be unsynced; syncing it with each write would double the latency.
@@ -20,6 +24,9 @@ final class StateFile {
     let path: String
     private let database: SQLiteConnection
     private let mark: WriteMark
+    private let log: RedoLog
+    /// The sum of the log's records.
+    private var logged: LoggedWrite?
     private(set) var writeCount: UInt64
     private var hasPages: Bool
     private var nextMarkSync: DispatchTime = DispatchTime(uptimeNanoseconds: 1)
@@ -36,13 +43,16 @@ final class StateFile {
                 attributes: [.posixPermissions: 0o600]
             )
         }
-        (self.path, mark) = (path, WriteMark(ofDatabase: path))
+        self.path = path
+        mark = WriteMark(ofDatabase: path)
+        log = RedoLog(ofDatabase: path)
         database = try SQLiteConnection(path: path)
         let isNew: Bool = try Self.version(of: database) < Self.format
         // Smaller pages double the processor time of a batch, and do not speed up a single write.
+        // Debian's SQLite overwrites freed pages, so dropping a long log would need as much space again.
         for pragma in [
             "page_size = \(Self.pageBytes)", "journal_mode = WAL", "synchronous = FULL",
-            "journal_size_limit = 4194304",
+            "journal_size_limit = 4194304", "secure_delete = FAST",
         ] {
             try database.run("PRAGMA \(pragma)")
         }
@@ -52,12 +62,14 @@ final class StateFile {
             try database.run("PRAGMA user_version = \(Self.format)")
             try database.run("COMMIT")
         }
-        writeCount = try Self.writeCount(of: database) ?? 0
+        let tail: Tail = try Self.tail(of: database)
+        logged = tail.logged
+        writeCount = tail.writeCount ?? 0
         hasPages = try Self.hasPages(database)
     }
 
     /// Whether the files on the disk are still those that are open.
-    var isInPlace: Bool { inodes == currentInodes }
+    var isInPlace: Bool { inodes == currentInodes && log.isInPlace }
 
     /// Reads a database and its number of writes, also on a full disk.
     static func read(
@@ -77,8 +89,9 @@ final class StateFile {
         }
     }
 
-    func contents() throws(DatabaseError) -> (state: StoredState, writeCount: UInt64?) {
-        try Self.contents(of: database)
+    /// Returns the state, even if the files have been deleted.
+    func contents() throws(DatabaseError) -> StoredState {
+        try Self.state(of: database, adding: logged)
     }
 
     func write(_ write: StorageWrite) throws(DatabaseError) {
@@ -89,17 +102,7 @@ final class StateFile {
             throw .full(path: path, message: "the disk has no space for a snapshot")
         }
         writeCount &+= 1
-        try database.run("BEGIN IMMEDIATE")
-        let count: [UInt8] = Array("\(writeCount)".utf8)
-        if write.hasOnlyPages {
-            try replace("header", from: 1, with: [count])
-        } else {
-            try replace("header", from: 0, with: [write.header, count])
-            if let snapshots = write.snapshots { try replace("snapshot", from: 0, with: snapshots) }
-            try replace("entry", from: write.keptEntries, with: write.entries)
-        }
-        try writePages(of: write)
-        try database.run("COMMIT")
+        if try !appendToLog(write) { try commit(logged?.followed(by: write) ?? write) }
         do {
             try mark.write(writeCount)
         } catch {
@@ -115,6 +118,40 @@ final class StateFile {
     func refreshMark() {
         // After a failure the node only has to catch up before it votes again.
         try? mark.refresh(writeCount)
+    }
+
+    /// Moves the log's records into the database, so that its file is complete by itself.
+    func close() {
+        // After a failure, the log still has them.
+        if let logged, isInPlace { try? commit(logged.write) }
+    }
+
+    private func appendToLog(_ write: StorageWrite) throws(DatabaseError) -> Bool {
+        guard let record = LoggedWrite(write) else { return false }
+        do {
+            guard try log.append(record.encoded) else { return false }
+        } catch {
+            throw .system(path: error.path, message: error.reason)
+        }
+        if logged?.append(write) == nil { logged = record }
+        return true
+    }
+
+    private func commit(_ write: StorageWrite) throws(DatabaseError) {
+        try database.run("BEGIN IMMEDIATE")
+        let count: [UInt8] = Array("\(writeCount)".utf8)
+        if write.hasOnlyPages {
+            try replace("header", from: 1, with: [count])
+        } else {
+            try replace("header", from: 0, with: [write.header, count])
+            if let snapshots = write.snapshots { try replace("snapshot", from: 0, with: snapshots) }
+            try replace("entry", from: write.keptEntries, with: write.entries)
+        }
+        try writePages(of: write)
+        let base: [UInt8] = try Self.base(of: database)
+        try database.run("COMMIT")
+        log.restart(after: base)
+        logged = nil
     }
 
     private var currentInodes: [UInt64?] { [path, path + "-wal", mark.path].map(inode) }
@@ -165,6 +202,14 @@ final class StateFile {
         of database: SQLiteConnection
     ) throws(DatabaseError) -> (state: StoredState, writeCount: UInt64?) {
         _ = try version(of: database)
+        let tail: Tail = try tail(of: database)
+        return (try state(of: database, adding: tail.logged), tail.writeCount)
+    }
+
+    private static func state(
+        of database: SQLiteConnection,
+        adding logged: LoggedWrite?
+    ) throws(DatabaseError) -> StoredState {
         var state: StoredState = StoredState()
         state.header = try database.run("SELECT bytes FROM header WHERE id = 0").first ?? []
         state.snapshots = try database.run("SELECT bytes FROM snapshot ORDER BY id")
@@ -175,13 +220,33 @@ final class StateFile {
                 state.pages[Int(String(decoding: id, as: UTF8.self)) ?? 0] = bytes
             }
         }
-        return (state, try writeCount(of: database))
+        if let logged { state.apply(logged.write) }
+        return state
     }
 
-    private static func writeCount(of database: SQLiteConnection) throws(DatabaseError) -> UInt64? {
-        try database.run("SELECT bytes FROM header WHERE id = 1").first.flatMap {
-            UInt64(String(decoding: $0, as: UTF8.self))
+    /// Returns the bytes that tell the database's present state from any other.
+    private static func base(of database: SQLiteConnection) throws(DatabaseError) -> [UInt8] {
+        Array(try database.run("SELECT bytes FROM header ORDER BY id").joined())
+    }
+
+    private static func tail(of database: SQLiteConnection) throws(DatabaseError) -> Tail {
+        let text: [UInt8] = try database.run("SELECT bytes FROM header WHERE id = 1").first ?? []
+        guard let count = UInt64(String(decoding: text, as: UTF8.self)) else { return (nil, nil) }
+        let base: [UInt8] = try base(of: database)
+        let records: [[UInt8]]
+        do {
+            records = try RedoLog(ofDatabase: database.path).read(after: base)
+        } catch {
+            throw .unreadable(path: error.path, message: error.reason)
         }
+        var logged: LoggedWrite?
+        for record in records {
+            guard let next = try? LoggedWrite(decoding: record) else {
+                throw .damaged(path: database.path)
+            }
+            if logged?.append(next.write) == nil { logged = next }
+        }
+        return (logged, count &+ UInt64(records.count))
     }
 
     /// Returns the format of a database, and throws if only a newer version can open it.

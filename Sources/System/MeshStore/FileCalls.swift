@@ -117,6 +117,11 @@ struct FileDescriptor: ~Copyable, Sendable {
         }
     }
 
+    /// Waits until the file's contents are on the disk, but not its times.
+    func syncData() throws(FileError) {
+        try checked("fdatasync", path, fdatasync(number) == 0 ? 0 : -errno)
+    }
+
     /// Writes all of `bytes`.
     func write(_ bytes: RawSpan) throws(FileError) {
         var done = 0

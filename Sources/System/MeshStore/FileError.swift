@@ -27,6 +27,8 @@ extension FileError {
 
     package var isMissingFile: Bool { code == Code.noEntry }
 
+    var isOutOfSpace: Bool { code == Code.noSpace || code == Code.quota }
+
     /// The few values of `errno` this module tells apart (asm-generic/errno.h).
     enum Code {
         static let noEntry: Int32 = 2
@@ -36,6 +38,7 @@ extension FileError {
         static let isDirectory: Int32 = 21
         static let noSpace: Int32 = 28
         static let tooManyLinks: Int32 = 40
+        static let quota: Int32 = 122
     }
 }
 

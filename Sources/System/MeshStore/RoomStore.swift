@@ -87,7 +87,7 @@ package struct RoomStore: Sendable {
     package func delete(_ room: RoomID) throws(RoomStoreError) -> Bool {
         do {
             let directory: Directory = try Directory(path)
-            for suffix in [".mark", ".db-wal", ".db-shm", ".db"] {
+            for suffix in [".mark", ".db-log", ".db-wal", ".db-shm", ".db"] {
                 try directory.remove(fileName(room, suffix: suffix))
             }
             let wasThere: Bool = try directory.remove(fileName(room))
@@ -114,7 +114,7 @@ package struct RoomStore: Sendable {
 
     /// Returns when a room's record or state was last written.
     private func lastChange(ofRoom stem: Substring) -> Int64 {
-        [Self.suffix, ".db", ".db-wal"].compactMap {
+        [Self.suffix, ".db", ".db-log", ".db-wal"].compactMap {
             fileStatus(at: "\(path)/\(stem)\($0)")?.modified_nanoseconds
         }.max() ?? .min
     }

@@ -147,7 +147,10 @@ struct LogWriter: Sendable {
         writtenCommit = header.commit
         commitDue = nil
         write.keptEntries = hashes.count - 1
+        write.staysInView =
+            mark.promised == synced.promised && mark.isViewCommitted == synced.isViewCommitted
         while let entry = log[base + UInt64(hashes.count)] {
+            if case .view = entry.body { write.staysInView = false }
             write.entries.append(entry.bytes)
             hashes.append(entry.hash)
             guard write.snapshots == nil else { continue }

@@ -56,8 +56,10 @@ package struct StorageWrite: Sendable {
     package var droppedPages: [Int] = []
     /// Whether the write depends on nothing that the disk holds, and drops all its pages.
     package var replacesAll: Bool = false
+    /// Whether the promise and the view stay as they are, so that losing this write loses no vote.
+    package var staysInView: Bool = false
 
-    var byteCount: Int {
+    package var byteCount: Int {
         // order: a sum
         ((snapshots ?? []) + entries + pages.map(\.bytes)).reduce(header.count) { $0 + $1.count }
     }
@@ -67,6 +69,10 @@ package struct StorageWrite: Sendable {
 }
 
 extension StorageWrite {
+    package init(header: [UInt8], keptEntries: Int) {
+        self.init(id: 0, header: header, keptEntries: keptEntries, entries: [])
+    }
+
     /// Creates the write that turns any store into a copy of `state`.
     package init(replacingAllWith state: StoredState) {
         self.init(id: 0, header: state.header, keptEntries: 0, entries: state.entries)
