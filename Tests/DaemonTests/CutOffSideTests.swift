@@ -36,6 +36,23 @@ struct CutOffSideTests {
         }
     }
 
+    @Test("a watch is outdated before it shows a write that was on its way", arguments: [0, 1, 2])
+    func writeInDoubt(writer: Int) async throws {
+        try await Cluster.room(of: 3) { cluster in
+            let watcher = try cluster.program(on: writer)
+            var events: [String] = []
+            watcher.onEvent = { kind, _ in events.append(kind) }
+            try await cluster.ask(watcher, "subscribe", ["topic": "values"])
+            cluster.isolate(writer)
+            try cluster.program(on: writer).ask("values.set", ["key": "k", "value": "v"])
+            try await cluster.run(for: .seconds(8))
+            #expect(events.first == "outdated")
+            cluster.isolate(nil)
+            try await cluster.run(for: .seconds(8))
+            #expect(events.last == "current")
+        }
+    }
+
     @Test("two programs on one machine exchange messages", arguments: ["room", "new"])
     func messages(session: String) async throws {
         try await Cluster.room(of: 3) { cluster in

@@ -49,7 +49,7 @@ actor ValueWatches: LoopActor {
         for client: Client
     ) async throws -> ClientOutput.Body? {
         await startReporting(to: client)
-        if await currency.beginWatch() { report(isOutdated: true, to: client) }
+        if await currency.check() { report(isOutdated: true, to: client) }
         let limit: Int = !sendsInitial ? 0 : selection.key == nil ? .max : 1
         let watch: Values.Watch = await values.watch(
             prefix: selection.start,
@@ -160,7 +160,11 @@ actor ValueWatches: LoopActor {
         for await change in changes {
             guard !feed.hasDropped else { return false }
             let value: StoredValue = StoredValue(key: change.key, value: change.value)
-            if selection.contains(change.key) { client.link.send(.event(.value, value)) }
+            if selection.contains(change.key) {
+                // A merge may undo a change from a side that is not primary, so the warning comes first.
+                if !isOutdated, await currency.check() { report(isOutdated: true, to: client) }
+                client.link.send(.event(.value, value))
+            }
             guard feed.isInLargeStep else { continue }
             burst += value.byteCount
             guard burst > Self.burstBytes else { continue }

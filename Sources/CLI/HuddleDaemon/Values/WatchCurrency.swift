@@ -15,8 +15,8 @@ actor WatchCurrency: LoopActor {
         loop = node.loop
     }
 
-    /// Returns whether a watch that begins now is outdated; if so, ``follow(_:onChange:)`` reports the end of that.
-    func beginWatch() async -> Bool {
+    /// Returns whether what this node shows now is outdated; if so, ``follow(_:onChange:)`` reports the end of that.
+    func check() async -> Bool {
         if await isCutOff == true { isOutdated = true }
         return isOutdated
     }
