@@ -334,7 +334,7 @@ extension ValueError: CustomStringConvertible {
     public var description: String {
         switch self {
         case .conflict(let current?):
-            "the value does not match the expected one; its revision is \(current)"
+            "the key has a value that does not meet the condition; its revision is \(current)"
         case .conflict(nil): "no such value"
         case .tooLarge(let limit): "too long: the limit is \(limit) bytes"
         case .full(let limit):

@@ -77,7 +77,7 @@ extension ControlFailure {
                 "conflict",
                 error.description,
                 hint: current == nil
-                    ? "create it with 'huddle values set KEY VALUE --if-absent'"
+                    ? "it may have been deleted; 'huddle values set KEY VALUE --if-absent' creates it"
                     : "read the current value with 'huddle values get KEY', then try again",
                 details: ["current": current.map { .string($0.description) } ?? .null]
             )
