@@ -57,12 +57,7 @@ enum LineEncoder {
     private static func elements(of listing: ValueListing) -> [OutputPiece] {
         listing.parts.enumerated().map { index, part in
             OutputPiece(byteCount: part.byteCount) {
-                let values: [JSON] = StoredValues.values(in: part).map(\.json)
-                guard !values.isEmpty else { return [] }
-                var bytes: [UInt8] = JSON.array(values).encoded
-                bytes[0] = UInt8(ascii: ",")
-                bytes.removeLast()
-                return index == 0 ? Array(bytes[1...]) : bytes
+                ValueEncoder.elements(of: part, isFirst: index == 0)
             }
         }
     }
@@ -100,6 +95,7 @@ enum LineEncoder {
 
     /// Returns the members of an object or array, each after a comma.
     private static func members(of body: ClientOutput.Body?) -> [UInt8] {
+        if let value = body as? StoredValue { return ValueEncoder.members(of: value) }
         guard let body, var bytes = JSON.bytes(encoding: body), bytes.count > 2 else { return [] }
         bytes[0] = UInt8(ascii: ",")
         bytes.removeLast()

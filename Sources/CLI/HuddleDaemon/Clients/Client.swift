@@ -164,24 +164,38 @@ package actor Client: LoopActor {
 
     private func startWithoutTask(_ request: Request, tag: RequestTag) -> Bool {
         // A write that has a task may not have reached the room yet, and must not be overtaken.
-        guard request.writesValues, !tasks.contains(where: \.writesValues) else { return false }
+        guard !tasks.contains(where: \.writesValues) else { return false }
+        if case .getValue(let key, nil, let isLocal) = request {
+            return isLocal != true && !directWrites.precede(lastNumber)
+                && beginRead(of: key, tag: tag)
+        }
+        guard request.writesValues else { return false }
         return directWrites.begin(request, number: lastNumber, on: node) { [lastNumber] result in
-            self.assumeIsolated { $0.finishWrite(lastNumber, tag: tag, with: result) }
+            self.assumeIsolated { client in
+                client.answer(tag) { try result.get() }
+                client.directWrites.finish(lastNumber)
+            }
         }
     }
 
-    private func finishWrite(
-        _ number: Int,
-        tag: RequestTag,
-        with result: Result<WrittenValue, ValueError>
-    ) {
-        switch result {
-        case .success(let written): link.send(.response(tag, written))
-        case .failure(let error):
+    private func beginRead(of key: String, tag: RequestTag) -> Bool {
+        node.assumeIsolated { node in
+            Values.beginRead(of: key, on: node) { result in
+                self.assumeIsolated { client in
+                    client.answer(tag) { try StoredValue(found: result.get(), for: key) }
+                }
+            }
+        }
+    }
+
+    /// Answers a request that has no task.
+    private func answer(_ tag: RequestTag, with body: () throws -> ClientOutput.Body) {
+        do {
+            link.send(.response(tag, try body()))
+        } catch {
             link.send(.failure(tag, router.assumeIsolated { $0.failure(describing: error) }))
         }
         unansweredCount -= 1
-        directWrites.finish(number)
     }
 
     private func serve(

@@ -1,5 +1,5 @@
 package import Huddle
-package import HuddleClient
+import HuddleClient
 
 /// A body that may be too large to encode on the node's thread.
 package protocol LargeBody: Encodable, Sendable {
@@ -9,25 +9,22 @@ package protocol LargeBody: Encodable, Sendable {
 
 /// A value that shares its bytes with the room's state, and becomes a ``ValueInfo`` only when it is encoded.
 package struct StoredValue: LargeBody {
-    let key: String
+    package let key: String
     /// `nil` after a deletion.
-    let value: Value?
+    package let value: Value?
 
     package var byteCount: Int { key.utf8.count + (value?.bytes.count ?? 0) + 128 }
 
-    /// The same as its encoding, at a fraction of the cost.
-    package var json: JSON {
-        let info: ValueInfo = ValueInfo(key, value)
-        return .record([
-            "encoding": info.encoding.map(JSON.string),
-            "isEphemeral": info.isEphemeral.map(JSON.bool),
-            "key": .string(info.key), "revision": info.revision.map(JSON.string),
-            "value": info.value.map(JSON.string) ?? JSON.null,
-        ])
-    }
-
     package func encode(to encoder: any Encoder) throws {
         try ValueInfo(key, value).encode(to: encoder)
+    }
+}
+
+extension StoredValue {
+    /// Creates the response to a read.
+    init(found value: Value?, for key: String) throws(ControlFailure) {
+        guard let value else { throw .noValue(key) }
+        self.init(key: key, value: value)
     }
 }
 
@@ -39,7 +36,7 @@ package struct StoredValues: Encodable, Sendable {
     /// Whether they begin a watch on a member that is cut off.
     package var isOutdated: Bool = false
 
-    package static func values(in part: ValueListing.Part) -> [StoredValue] {
+    static func values(in part: ValueListing.Part) -> [StoredValue] {
         part.values.map { StoredValue(key: $0.key, value: $0.value) }
     }
 

@@ -18,8 +18,7 @@ struct ValueService: Sendable {
     }
 
     func get(_ key: String, in session: String?, isLocal: Bool) async throws -> StoredValue {
-        guard let value = try await read(session, isLocal: isLocal)[key] else { throw missing(key) }
-        return StoredValue(key: key, value: value)
+        try await StoredValue(found: read(session, isLocal: isLocal)[key], for: key)
     }
 
     func list(
@@ -83,7 +82,7 @@ struct ValueService: Sendable {
             )
             if expected == .anything {
                 guard try await values.deletePresent(key, mergeable: mergeable) else {
-                    throw missing(key)
+                    throw ControlFailure.noValue(key)
                 }
             } else {
                 try await values.delete(key, if: expected, mergeable: mergeable)
@@ -136,8 +135,10 @@ struct ValueService: Sendable {
             return try await node.requireRoom().standingSession("room").values
         }
     }
+}
 
-    private func missing(_ key: String) -> ControlFailure {
+extension ControlFailure {
+    static func noValue(_ key: String) -> ControlFailure {
         ControlFailure(
             "noValue",
             "no value for key '\(key)'",
@@ -148,7 +149,7 @@ struct ValueService: Sendable {
 
 extension ValueInfo {
     init(_ key: String, _ value: Value?) {
-        let hex: String? = value.flatMap { $0.text == nil ? hexadecimal($0.bytes) : nil }
+        let hex: String? = value.flatMap { Self.hex(unlessText: $0.bytes) }
         self.init(
             key: key,
             value: hex ?? value?.text,
@@ -156,6 +157,11 @@ extension ValueInfo {
             revision: value?.revision.description,
             isEphemeral: value?.isEphemeral == true ? true : nil
         )
+    }
+
+    /// Returns the encoding of a value that is not UTF-8.
+    package static func hex(unlessText bytes: [UInt8]) -> String? {
+        (try? UTF8Span(validating: bytes.span)) == nil ? hexadecimal(bytes) : nil
     }
 
     /// An entry of an import.
