@@ -90,7 +90,8 @@ extension String {
     package var printableLines: String { escaped(keeping: ["\t", "\n"]) }
 
     private func escaped(keeping kept: [Unicode.Scalar]) -> String {
-        unicodeScalars.reduce(into: "") { text, scalar in
+        guard !utf8.allSatisfy({ (0x20..<0x7f).contains($0) }) else { return self }
+        return unicodeScalars.reduce(into: "") { text, scalar in
             switch scalar.value {
             case 0..<0x20 where !kept.contains(scalar), 0x7f...0x9f, 0x2028...0x202e,
                 0x2066...0x206f:

@@ -3,7 +3,8 @@ import CText
 extension String {
     /// The columns that the text takes on a terminal.
     package var displayWidth: Int {
-        UTF8Locale.run {
+        guard !utf8.allSatisfy({ (0x20..<0x7f).contains($0) }) else { return utf8.count }
+        return UTF8Locale.run {
             unicodeScalars.reduce(0) { sum, scalar in
                 // A character that is newer than the C library has no known width.
                 let width: Int32 = wcwidth(Int32(scalar.value))

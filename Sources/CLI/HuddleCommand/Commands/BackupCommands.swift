@@ -142,7 +142,7 @@ enum BackupCommands {
         var part: [JSON] = []
         var size: Int = 0
         var total: Int = 0
-        for entry in values.map(ValueBackup.entry(for:)) {
+        for entry in values.lazy.map(ValueBackup.entry(for:)) {
             let bytes: Int = entry.encoded.count + 1
             if size + bytes > requestBytes, !part.isEmpty {
                 let fields: [JSON.Member] = [

@@ -66,7 +66,13 @@ enum ValuesCommand {
                 prefix: prefix,
                 limit: try invocation.number("--limit", in: 1...1_000_000)
             )
-            return try invocation.run(request) { list($0, prefix: prefix) }
+            let reply: ControlReply = try invocation.ask(request)
+            // Nothing is left to clean up, and a full pipe may block the output for ever.
+            Signals.release()
+            Terminal.print(
+                invocation.wantsJSON ? reply.json : list(try reply.parse(), prefix: prefix)
+            )
+            return ExitCode.success
         case "get": return try get(words[1], invocation)
         case "delete":
             return try invocation.run(
@@ -166,8 +172,8 @@ enum ValuesCommand {
         }
     }
 
-    private static func list(_ answer: ValueList, prefix: String?) -> String {
-        let values = answer.values
+    private static func list(_ answer: JSON, prefix: String?) -> String {
+        let values: [JSON] = answer["values"]?.elements ?? []
         guard !values.isEmpty else {
             return prefix.map { "no key begins with '\($0.printable)'" }
                 ?? "no values; set one with 'huddle values set KEY VALUE'"
@@ -175,8 +181,8 @@ enum ValuesCommand {
         var grid = Grid()
         for value in values {
             grid.add([
-                Style.bold(value.key.printable), value.value.shown,
-                Style.dim(value.revision.shown),
+                Style.bold((value["key"]?.text).shown), (value["value"]?.text).shown,
+                Style.dim((value["revision"]?.text).shown),
             ])
         }
         return grid.text

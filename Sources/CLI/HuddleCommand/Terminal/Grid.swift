@@ -22,18 +22,22 @@ struct Grid {
 
     /// The lines, two spaces between columns; the heading is dim.
     var text: String {
-        let columns = lines.map(\.count).max() ?? 0
-        let widths = (0..<columns).map { column in
-            lines.map { column < $0.count ? width(of: $0[column]) : 0 }.filter {
-                $0 <= Self.widestColumn
-            }.max() ?? 0
+        let measured: [[Int]] = lines.map { $0.map(width) }
+        var widths: [Int] = Array(repeating: 0, count: lines.map(\.count).max() ?? 0)
+        for line in measured {
+            for (column, width) in line.enumerated() where width <= Self.widestColumn {
+                widths[column] = max(widths[column], width)
+            }
         }
         let rendered = lines.enumerated().map { index, cells in
             var line = ""
             for (column, cell) in cells.enumerated() {
                 line += cell
                 guard column < cells.count - 1 else { break }
-                line += String(repeating: " ", count: max(widths[column] - width(of: cell), 0) + 2)
+                line += String(
+                    repeating: " ",
+                    count: max(widths[column] - measured[index][column], 0) + 2
+                )
             }
             return hasHeading && index == 0 ? Style.dim(line) : line
         }
@@ -42,9 +46,13 @@ struct Grid {
 
     /// The columns of a cell, without the escape sequences of ``Style``.
     private func width(of cell: String) -> Int {
-        let parts: [Substring] = cell.split(separator: "\u{1b}", omittingEmptySubsequences: false)
-        return parts.dropFirst().reduce(String(parts[0]).displayWidth) { sum, part in
-            sum + String(part.unicodeScalars.drop { $0 != "m" }.dropFirst()).displayWidth
-        }
+        let parts: [Substring.UTF8View] = cell.utf8.split(
+            separator: 0x1b,
+            omittingEmptySubsequences: false
+        )
+        let shown: [Substring.UTF8View] =
+            parts.prefix(1)
+            + parts.dropFirst().map { $0.drop { $0 != UInt8(ascii: "m") }.dropFirst() }
+        return shown.reduce(0) { $0 + String(Substring($1)).displayWidth }
     }
 }
