@@ -31,6 +31,8 @@ class Input:
         #: It is replaced as a whole, so no interrupt finds it half changed.
         self._state: tuple[bytearray, int, list[int]] = (bytearray(FIRST_BUFFER), 0, [])
         self._spare = bytearray()
+        #: No newline lies between `position` and this one, so a long line is searched only once.
+        self._searched = 0
         #: The last line that had payloads, and its parsed form; most such lines repeat it.
         self._header: tuple[bytes, Line] = (b"\0", {})
 
@@ -60,10 +62,11 @@ class Input:
         if data.startswith(known, start, limit):
             end = start + len(known)
         else:
-            end = data.find(b"\n", start, limit) + 1
+            end = data.find(b"\n", max(start, self._searched - base), limit) + 1
             if not end:
+                self._searched = base + limit
                 return None
-            text = bytes(data[start:end])
+            text = memoryview(data)[start:end].tobytes()
             if text.startswith(BARE_RESPONSE) and (number := text[len(BARE_RESPONSE):-2]).isdigit():
                 return {"ok": True, "id": int(number)}, (), base + end
             line = json.loads(text.decode())
