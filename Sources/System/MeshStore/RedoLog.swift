@@ -71,21 +71,23 @@ package final class RedoLog {
         return true
     }
 
+    /// Makes the file anew; the database has all that was in it.
     private func open() throws(FileError) -> FileDescriptor {
         let name: (directory: String, name: String) = split(path)
         let directory: Directory = try Directory(name.directory)
         let file: FileDescriptor = try directory.openLock(name.name)
-        if try file.status().byte_count != Self.capacity {
-            // The first write to a block that is only reserved would also have to sync metadata.
-            let zeros: [UInt8] = [UInt8](repeating: 0, count: Self.capacity)
-            try checked("truncate", path, linux_truncate(file.number, 0))
-            do {
-                try file.write(zeros.raw, at: 0)
-            } catch {
-                // The database needs that space more.
-                _ = linux_truncate(file.number, 0)
-                throw error
+        // The first write to a block that is only reserved would also have to sync metadata. After one
+        // large write, the kernel would cache the file in one piece, and count all of it at each sync.
+        let zeros: [UInt8] = [UInt8](repeating: 0, count: 4096)
+        try checked("truncate", path, linux_truncate(file.number, 0))
+        do {
+            for start in stride(from: 0, to: Self.capacity, by: zeros.count) {
+                try file.write(zeros.raw, at: Int64(start))
             }
+        } catch {
+            // The database needs that space more.
+            _ = linux_truncate(file.number, 0)
+            throw error
         }
         try directory.sync()
         openInode = try file.status().inode
