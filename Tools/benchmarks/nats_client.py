@@ -76,10 +76,22 @@ class NatsClient(Client):
         for operation in b"", b"KV-Operation: DEL\r\n":
             header = (b"NATS/1.0\r\nNats-Expected-Last-Subject-Sequence: %d\r\n%b\r\n"
                       % (self.lock_revision, operation))
-            self.connection.sendall(b"HPUB %block.%b %b %d %d\r\n%b\r\n" % (
-                SUBJECT, self.inbox, self.inbox, len(header), len(header), header))
-            self.wait()
+            request = b"HPUB %block.%b %b %d %d\r\n%b\r\n" % (
+                SUBJECT, self.inbox, self.inbox, len(header), len(header), header)
+            while not self.try_conditional(request):
+                pass
             self.lock_revision = json.loads(self.message)["seq"]
+
+    def try_conditional(self, request: bytes) -> bool:
+        """Returns False if the server still takes the key's last write for pending, after its answer."""
+        self.connection.sendall(request)
+        try:
+            self.wait()
+        except ValueError:
+            if b'"err_code":10164' not in self.message:
+                raise
+            return False
+        return True
 
     def consumer(self, subject: bytes, policy: str) -> dict[str, Any]:
         """Describes the consumer that the NATS libraries create for a watch or a list."""
