@@ -71,7 +71,7 @@ package final class RedoLog {
         return true
     }
 
-    /// Makes the file anew; the database has all that was in it.
+    /// Recreates the file, whose earlier records the database has already committed.
     private func open() throws(FileError) -> FileDescriptor {
         let name: (directory: String, name: String) = split(path)
         let directory: Directory = try Directory(name.directory)
