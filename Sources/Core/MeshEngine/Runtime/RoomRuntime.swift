@@ -19,12 +19,7 @@ final class RoomRuntime {
     /// The record with which the stay began, and the addresses since.
     private var base: RoomRecord
     private var observer: RoomObserver = RoomObserver(seen: .empty)
-    private var operations: Operations = Operations()
-    private var batcher: WriteBatcher = WriteBatcher()
-    private var writeSchedule: BatchSchedule = BatchSchedule()
-    private var readBatcher: ReadBatcher = ReadBatcher()
-    private var readSchedule: BatchSchedule = BatchSchedule()
-    private var refusedWrites: [(request: RequestID, failure: SubmitFailure)] = []
+    private var submitter: Submitter
     /// The number of the last command that set this process's profile.
     private var profileSequence: UInt64 = 0
     private var leases: Leases = Leases()
@@ -46,6 +41,7 @@ final class RoomRuntime {
         self.identity = identity
         self.configuration = configuration
         base = record
+        submitter = Submitter(origin: Origin(process))
         standing = PolicyTracker(chosen: record.policy)
         consensus = Consensus(
             of: record,
@@ -189,7 +185,7 @@ final class RoomRuntime {
 
     /// Leaves the view; a server that `isFinal` gives up its vote.
     func leave(isFinal: Bool, now: Instant) {
-        submit(batcher.take(), now: now)
+        submitter.submitWrites(to: &consensus, now: now)
         if isFinal { consensus.resignAsServer() }
         consensus.leave(now: now)
     }
@@ -235,15 +231,11 @@ final class RoomRuntime {
     // MARK: Commands and reads
 
     /// The requests that have no answer yet, oldest first.
-    var waitingRequests: [(request: RequestID, isRead: Bool)] {
-        operations.waitingRequests
-            + (refusedWrites.map(\.request) + batcher.requests).map { ($0, false) }
-            + readBatcher.requests.map { ($0, true) }
-    }
+    var waitingRequests: [(request: RequestID, isRead: Bool)] { submitter.waitingRequests }
 
     /// Whether the room shows no profile of this process, and none is on its way.
     var lacksProfile: Bool {
-        operations.isAnswered(profileSequence)
+        submitter.isAnswered(profileSequence)
             && consensus.machine.member(process)?.profile.isEmpty == true
     }
 
@@ -267,86 +259,31 @@ final class RoomRuntime {
             session: session,
             level: needsDisk(command, in: session) ? .durable : level
         )
-        if let request, isFinal, WriteBatch.admits(command) {
-            submit(
-                batcher.add(command, fences: terms.fences, to: target, for: request),
-                now: now
-            )
-            if batcher.isFull { submit(batcher.take(), now: now) }
-            return nil
-        }
-        submit(batcher.take(), now: now)
-        var record: MeshConsensus.Command = makeRecord(for: target, isFinal: isFinal)
-        record.type = command.type.rawValue
-        record.payload = command.payload
-        record.fences = terms.fences
-        do {
-            operations.submitted(
-                try consensus.submit(record, now: now),
-                requests: request.map { [$0] } ?? []
-            )
-            if command.type == .setProfile { profileSequence = record.sequence }
-            return nil
-        } catch {
-            return .refused(error)
-        }
+        let submission: Submitter.Submission = Submitter.Submission(
+            command: command,
+            fences: terms.fences,
+            target: target,
+            isFinal: isFinal,
+            request: request
+        )
+        let failure: SubmitFailure? = submitter.submit(submission, to: &consensus, now: now)
+        if failure == nil, command.type == .setProfile { profileSequence = submitter.lastSequence }
+        return failure
     }
 
     /// Submits the collected writes and reads if they are due, and returns the writes that consensus has refused.
-    func flushBatches(now: Instant) -> [(request: RequestID, failure: SubmitFailure)] {
-        if writeSchedule.isDue(batcher.requests.count, beside: operations, now: now) {
-            submit(batcher.take(), now: now)
-        }
-        if readSchedule.isDue(readBatcher.requests.count, beside: operations, now: now) {
-            submit(readBatcher.take(), now: now)
-        }
-        return exchange(&refusedWrites, with: [])
+    func flushBatches(now: Instant) -> [Submitter.Refusal] {
+        submitter.flush(to: &consensus, now: now)
     }
 
-    var batchDeadline: Instant? { earliest(writeSchedule.deadline, readSchedule.deadline) }
+    var batchDeadline: Instant? { submitter.deadline }
 
     func read(_ level: ReadLevel, for request: RequestID, now: Instant) {
-        submit(readBatcher.add(request, level: level), now: now)
+        submitter.read(level, for: request, from: &consensus, now: now)
     }
 
     /// Takes the answer to a ticket, and returns the requests that have waited for it.
-    func takeRequests(for ticket: Ticket) -> [RequestID] { operations.answered(ticket) }
-
-    private func submit(_ batch: WriteBatcher.Batch?, now: Instant) {
-        guard let batch else { return }
-        var record: MeshConsensus.Command = makeRecord(for: batch.target, isFinal: true)
-        batch.writes.fill(&record)
-        do {
-            let ticket: Ticket = try consensus.submit(record, now: now)
-            operations.submitted(ticket, requests: batch.requests)
-            writeSchedule.didSubmit(ticket)
-        } catch {
-            refusedWrites += batch.requests.map { ($0, .refused(error)) }
-        }
-    }
-
-    private func submit(_ batch: ReadBatcher.Batch?, now: Instant) {
-        guard let batch else { return }
-        let ticket: Ticket = consensus.read(batch.level, now: now)
-        operations.reading(ticket, requests: batch.requests)
-        readSchedule.didSubmit(ticket)
-    }
-
-    /// Returns the next command, without its content.
-    private func makeRecord(for target: WriteBatcher.Target, isFinal: Bool) -> MeshConsensus.Command
-    {
-        MeshConsensus.Command(
-            type: 0,
-            level: target.level,
-            requiresPrimary: isFinal,
-            origin: Origin(process),
-            sequence: operations.nextSequence,
-            acknowledgedUpTo: operations.acknowledgedUpTo,
-            session: target.session,
-            payload: [],
-            signature: []
-        )
-    }
+    func takeRequests(for ticket: Ticket) -> [RequestID] { submitter.takeRequests(for: ticket) }
 
     /// Returns whether a command must be refused while no member has a disk.
     ///
@@ -409,7 +346,7 @@ final class RoomRuntime {
             process: process,
             primaryView: isUsable && consensus.isPrimary ? consensus.view?.epoch : nil,
             isLeader: consensus.role == .leader,
-            maySubmit: isUsable && operations.isAnswered(leases.lastSequence)
+            maySubmit: isUsable && submitter.isAnswered(leases.lastSequence)
         )
         let review: LockClient.Review = leases.review(
             observer.seen,
@@ -428,7 +365,7 @@ final class RoomRuntime {
                     now: now
                 ) == nil
             else { break }
-            leases.lastSequence = operations.nextSequence - 1
+            leases.lastSequence = submitter.lastSequence
         }
         if leases.renewalDeadline ?? .distantFuture <= now {
             leases.renewal.didStart(consensus.read(.linearizable, now: now), now: now)
