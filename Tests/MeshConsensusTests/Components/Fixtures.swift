@@ -21,8 +21,12 @@ extension Inbound {
 
 extension Context {
     /// The context of process `me` in a committed primary view of `1...count` that process 1 leads.
-    static func fixture(me: UInt64, count: UInt64 = 3) -> Context {
-        var context = outsider(me)
+    static func fixture(
+        me: UInt64,
+        count: UInt64 = 3,
+        machine: any StateMachine = Ledger()
+    ) -> Context {
+        var context = outsider(me, machine: machine)
         let start = Position(epoch: Epoch(counter: 1, proposer: 1), index: 1)
         let view = View(
             epoch: start.epoch,
@@ -44,11 +48,11 @@ extension Context {
     }
 
     /// The context of a process that knows the room and has an empty log.
-    static func outsider(_ me: UInt64) -> Context {
+    static func outsider(_ me: UInt64, machine: any StateMachine = Ledger()) -> Context {
         let now = Instant.zero + .seconds(100)
         var log = ReplicatedLog(
             owner: peer(me),
-            machine: Ledger(),
+            machine: machine,
             digest: quickDigest,
             verify: { _ in true },
             now: now

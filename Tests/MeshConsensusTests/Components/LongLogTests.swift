@@ -9,10 +9,46 @@ struct LongLogTests {
     func snapshot() throws {
         var limits = RetentionLimits()
         limits.snapshotSpacing = 32 << 20
+        #expect(
+            try snapshots(after: [0, 8192, 1, 1, 1], limits) == [true, false, false, true, false]
+        )
+    }
+
+    @Test("no snapshot is stored while the log is smaller than the state")
+    func growingState() throws {
+        var limits = RetentionLimits()
+        limits.snapshotSpacing = 1
+        let counts = [0, 20, 20, 20, 1]
+        #expect(try snapshots(after: counts, limits).count { $0 } > 1)
+        let stored = try snapshots(after: counts, limits, machine: Hoard())
+        #expect(stored == [true, false, false, false, false])
+    }
+
+    /// A state that grows faster than its log.
+    private struct Hoard: StateMachine {
+        var transferBytes = 0
+
+        mutating func apply(_ command: Command, at position: Position) -> [UInt8] {
+            transferBytes += 1000
+            return []
+        }
+
+        func install(_ view: View, departed: [ProcessID], at position: Position) {}
+        func merge(_ patch: [UInt8], buried: [UInt64], at position: Position) {}
+        func plan(_ branch: LosingBranch) -> MergePlan { Ledger().plan(branch) }
+        func snapshot() -> [UInt8] { [] }
+        func restore(from bytes: RawSpan) {}
+    }
+
+    /// Commits each number of commands in turn, and returns whether the write after it has a snapshot.
+    private func snapshots(
+        after counts: [Int],
+        _ limits: RetentionLimits,
+        machine: any StateMachine = Ledger()
+    ) throws -> [Bool] {
         var writer = LogWriter(limits: limits)
-        var context = Context.fixture(me: 1)
-        var snapshots: [Bool] = []
-        for count in [0, 8192, 1, 1, 1] {
+        var context = Context.fixture(me: 1, machine: machine)
+        return try counts.map { count in
             for _ in 0..<count { context.log.sequence(.command(command(context.log.head, of: 1))) }
             if count > 0 { context.commitAll() }
             let log = context.log
@@ -34,9 +70,8 @@ struct LongLogTests {
             )
             let write = try #require(next)
             _ = writer.finish(write.id, .stored, now: context.now)
-            snapshots.append(write.snapshots != nil)
+            return write.snapshots != nil
         }
-        #expect(snapshots == [true, false, false, true, false])
     }
 
     @Test("fetched entries are verified as they arrive, and a forged one stays unverified")

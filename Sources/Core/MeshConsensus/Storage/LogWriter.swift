@@ -38,7 +38,9 @@ struct LogWriter: Sendable {
     private var base: UInt64 = 0
     private var hashes: [Digest] = []
     private var snapshots: Digest = .zero
-    private var bytesUntilSnapshot: Int = 0
+    /// The bytes of the entries since the last snapshot, and the least at which the next one is due.
+    private var logBytes: Int = 0
+    private var logLimit: Int = 0
     private var signaturesSinceSnapshot: Int = 0
     private var snapshot: PendingSnapshot?
     /// `nil` while the disk's contents are unknown.
@@ -67,7 +69,8 @@ struct LogWriter: Sendable {
         base = state.log.base.index
         hashes = [state.log.baseHash] + state.log.entries.map(\.hash)
         snapshots = state.header.snapshots
-        bytesUntilSnapshot = max(limits.snapshotSpacing, state.snapshotBytes) - state.log.byteCount
+        logBytes = state.log.byteCount
+        logLimit = max(limits.snapshotSpacing, state.snapshotBytes)
         signaturesSinceSnapshot = state.log.entries.count(where: \.startsBatch)
     }
 
@@ -129,8 +132,7 @@ struct LogWriter: Sendable {
         }
         forgetOutdated(in: log, pendingBranch: header.pendingBranch)
         // The entries before a view that has not committed may be many, and would be written again.
-        let isLong: Bool = bytesUntilSnapshot < 0 || signaturesSinceSnapshot > Self.signatureLimit
-        if snapshot == nil, hashes.isEmpty || isLong && isViewCommitted {
+        if snapshot == nil, hashes.isEmpty || isViewCommitted && isLong(beside: replicas) {
             snapshot = PendingSnapshot(
                 of: replicas(),
                 pendingBranch: header.pendingBranch,
@@ -154,7 +156,7 @@ struct LogWriter: Sendable {
             write.entries.append(entry.bytes)
             hashes.append(entry.hash)
             guard write.snapshots == nil else { continue }
-            bytesUntilSnapshot -= entry.bytes.count
+            logBytes += entry.bytes.count
             if entry.startsBatch { signaturesSinceSnapshot += 1 }
         }
         var header: StorageHeader = header
@@ -163,6 +165,15 @@ struct LogWriter: Sendable {
         write.id = SipHash.hash(write.header.suffix(32))
         inFlight = (write, mark, now)
         return write
+    }
+
+    /// Returns whether the log is worth replacing with a snapshot.
+    private mutating func isLong(beside replicas: () -> [Replica]) -> Bool {
+        guard signaturesSinceSnapshot <= Self.signatureLimit else { return true }
+        guard logBytes > logLimit else { return false }
+        // While the state grows as fast as the log, as in an import, a snapshot would only write it all again.
+        logLimit = max(logLimit, replicas().last?.machine.transferBytes ?? 0)
+        return logBytes > logLimit
     }
 
     /// Forgets the stored entries and the pending snapshot, as far as the log has left them behind.
@@ -204,7 +215,8 @@ struct LogWriter: Sendable {
         base = pending.index
         hashes = [pending.hash]
         snapshots = digest(roots)
-        bytesUntilSnapshot = max(limits.snapshotSpacing, roots.count + pending.pages.byteCount)
+        logBytes = 0
+        logLimit = max(limits.snapshotSpacing, roots.count + pending.pages.byteCount)
         signaturesSinceSnapshot = 0
         disk.keep(only: pending.pages)
         return write
@@ -248,7 +260,8 @@ struct LogWriter: Sendable {
         guard !write.hasOnlyPages, let pending = snapshot.take() else { return write }
         assert(write.snapshots == nil && !write.replacesAll)
         pages?.discardUnfinished()
-        bytesUntilSnapshot = max(limits.snapshotSpacing, pending.pages.byteCount)
+        logBytes = 0
+        logLimit = max(limits.snapshotSpacing, pending.pages.byteCount)
         signaturesSinceSnapshot = 0
         var entries: StorageWrite = write
         entries.pages = []
