@@ -98,6 +98,10 @@ final class ControlConnection {
     func didEncode(_ bytes: [UInt8]) {
         assert(isEncoding)
         isEncoding = false
+        // The next batch is encoded while the client reads this one.
+        if !socket.wantsToWrite, output.startsWithSlowPiece, let batch = output.popBatch() {
+            startEncoding(batch)
+        }
         if !socket.send(bytes: bytes) { isOver = true }
         writeOutput()
     }
@@ -130,8 +134,7 @@ final class ControlConnection {
     private func writeOutput() {
         while !isEncoding, !socket.wantsToWrite, let batch = output.popBatch() {
             if batch.isSlow {
-                isEncoding = true
-                Task.detached { [onEncoded] in onEncoded(batch.encode()) }
+                startEncoding(batch)
             } else if !socket.send(bytes: batch.encode()) {
                 isOver = true
             }
@@ -139,6 +142,11 @@ final class ControlConnection {
         isOver = isOver || output.hasOverflowed
         if isDrained { client.assumeIsolated { $0.didDrain() } }
         updateInterest()
+    }
+
+    private func startEncoding(_ batch: OutputQueue.Batch) {
+        isEncoding = true
+        Task.detached { [onEncoded] in onEncoded(batch.encode()) }
     }
 
     private func updateInterest() {

@@ -46,6 +46,10 @@ struct OutputQueue {
 
     var isEmpty: Bool { entries.isEmpty }
 
+    var startsWithSlowPiece: Bool {
+        entries.first.map { Batch(pieces: [$0.piece]).isSlow } ?? false
+    }
+
     /// Whether the client has fallen so far behind that it loses its connection.
     var hasOverflowed: Bool {
         bulkBytes > Self.bulkLimit || entries.byteCount - bulkBytes > Self.lineLimit

@@ -42,9 +42,9 @@ struct ValueEncoder {
         _ revision: Revision,
         _ isEphemeral: Bool
     ) {
+        let plainCount: Int = JSON.plainEnd(of: bytes, from: 0)
         let hex: String? =
-            JSON.plainEnd(of: bytes, from: 0) == bytes.byteCount
-            ? nil : ValueInfo.hex(unlessText: bytes.copied)
+            plainCount == bytes.byteCount ? nil : ValueInfo.hex(unlessText: bytes.copied)
         if hex != nil { write(#""encoding":"hex","#) }
         if isEphemeral { write(#""isEphemeral":true,"#) }
         write(key: key)
@@ -54,7 +54,7 @@ struct ValueEncoder {
         write(#","revision":""#)
         writer.write(lastRevision?.text ?? [])
         write(#"","value":"#)
-        guard let hex else { return JSON.quote(bytes, into: &writer) }
+        guard let hex else { return JSON.quote(bytes, plainCount: plainCount, into: &writer) }
         JSON.quote(Array(hex.utf8).raw, into: &writer)
     }
 

@@ -4,10 +4,12 @@ extension JSON {
     /// Appends valid UTF-8 as a JSON string.
     ///
     /// JSON allows DEL and the C1 controls in a string, but a terminal would obey them, so they are escaped too.
-    package static func quote(_ text: RawSpan, into writer: inout ByteWriter) {
+    ///
+    /// The caller may know that the first `plainCount` bytes need no escape.
+    package static func quote(_ text: RawSpan, plainCount: Int = 0, into writer: inout ByteWriter) {
         writer.write(UInt8(ascii: "\""))
         var start: Int = 0
-        var offset: Int = plainEnd(of: text, from: 0)
+        var offset: Int = plainEnd(of: text, from: plainCount)
         while let byte = text.integer(at: offset, UInt8.self) {
             let next: UInt8 = text.integer(at: offset + 1) ?? 0
             let isC1: Bool = byte == 0xc2 && next < 0xa0
