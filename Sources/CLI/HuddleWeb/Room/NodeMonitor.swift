@@ -50,6 +50,7 @@ final class NodeMonitor: Sendable {
     private func pollState() throws(Failure) {
         let client: ControlClient = try ControlClient(path: socket)
         var applied: String??
+        let changes: ValueChanges? = isForOwner ? ValueChanges(socket: socket) : nil
         while true {
             let status: Status = try client.ask(.status, within: .seconds(3)).decode()
             membership.withLock {
@@ -100,7 +101,13 @@ final class NodeMonitor: Sendable {
                     publishValues(of: status.sessions, client)
                 }
             }
-            Thread.sleep(forTimeInterval: Self.interval)
+            guard let changes else {
+                Thread.sleep(forTimeInterval: Self.interval)
+                continue
+            }
+            changes.follow(for: .seconds(Self.interval)) {
+                publishValues(of: status.sessions, client)
+            }
         }
     }
 
