@@ -9,6 +9,15 @@ package enum FaultPeer: Hashable, Sendable {
     case node(NodeID)
     /// The same, and also what that address sends before it is authenticated.
     case machine(NodeID, SocketAddress)
+
+    func matches(_ address: SocketAddress, _ node: NodeID?) -> Bool {
+        switch self {
+        case .address(let other): address == other
+        case .port(let port): address.port == port
+        case .node(let other): node == other
+        case .machine(let other, let known): node == other || address == known
+        }
+    }
 }
 
 /// The packets of a node that a rule applies to.
@@ -42,16 +51,6 @@ package struct FaultRule: Sendable {
     }
 
     package var isCut: Bool { conditions == nil }
-
-    func matches(_ address: SocketAddress, _ node: NodeID?) -> Bool {
-        switch peer {
-        case nil: true
-        case .address(let other): address == other
-        case .port(let port): address.port == port
-        case .node(let other): node == other
-        case .machine(let other, let known): node == other || address == known
-        }
-    }
 
     /// Whether this rule hides `older` from every packet, for as long as `older` lasts.
     func supersedes(_ older: FaultRule) -> Bool {

@@ -41,6 +41,8 @@ package struct FaultRules: Sendable {
     private(set) var lastPeriod: Period?
     /// Grows whenever a rule begins, changes or ends.
     private(set) var revision: Int = 0
+    /// When the next rule ends.
+    private(set) var nextExpiry: Instant?
     private let seed: UInt64
     private var lastID: Int = 0
 
@@ -55,6 +57,7 @@ package struct FaultRules: Sendable {
         guard !hasNoEffect else { return }
         (lastID, revision) = (lastID + 1, revision + 1)
         entries.append(Entry(id: lastID, rule: rule))
+        nextExpiry = earliest(nextExpiry, rule.expiry)
     }
 
     /// Changes the conditions of a rule, and begins its next period.
@@ -74,9 +77,11 @@ package struct FaultRules: Sendable {
         let count: Int = entries.count
         entries.removeAll(where: isSelected)
         revision += count - entries.count
+        nextExpiry = entries.compactMap(\.rule.expiry).min()
     }
 
     package mutating func expire(now: Instant) {
+        guard let nextExpiry, nextExpiry <= now else { return }
         remove { $0.rule.expiry ?? .distantFuture <= now }
     }
 
@@ -152,14 +157,17 @@ package struct FaultRules: Sendable {
     }
 
     private mutating func count(in period: Period, _ change: (inout LinkCounters) -> Void) {
-        guard let index = entries.lastIndex(where: { $0.id == period.rule }) else { return }
+        guard let index = entries.indices.last(where: { entries[$0].id == period.rule }) else {
+            return
+        }
         change(&entries[index].periods[period.index])
     }
 
     private func newest(for route: NetworkEmulator.Route, isCut: Bool) -> Int? {
-        entries.lastIndex {
-            $0.rule.isCut == isCut && $0.rule.direction.includes(route.direction)
-                && $0.rule.matches(route.address, route.node)
+        // An entry is large, so this avoids the copy that a closure over the elements would get.
+        entries.indices.last {
+            entries[$0].rule.isCut == isCut && entries[$0].rule.direction.includes(route.direction)
+                && entries[$0].rule.peer?.matches(route.address, route.node) != false
         }
     }
 

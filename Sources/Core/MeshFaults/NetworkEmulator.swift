@@ -67,8 +67,7 @@ package struct NetworkEmulator: Sendable {
     /// When ``popDue(now:)`` next has work to do.
     package var deadline: Instant? {
         guard let next = schedule.next else { return nil }
-        let expiry: Instant? = rules.entries.lazy.compactMap(\.rule.expiry).min()
-        return expiry.map { $0 < lastQueueExit ? min($0, next) : next } ?? next
+        return rules.nextExpiry.map { $0 < lastQueueExit ? min($0, next) : next } ?? next
     }
 
     /// Returns the copies of a datagram that will arrive, or `nil` if no rule applies to it.
