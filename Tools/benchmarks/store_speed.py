@@ -128,10 +128,12 @@ def main() -> bool:
     parser.add_argument("--runs", type=int, default=7)
     parser.add_argument("--rows", default="", help="only the rows whose title contains this")
     parser.add_argument("--beside", metavar="PROGRAM", help="another build of huddle, instead of the peers")
+    parser.add_argument("--floor", action="store_true", help="store-floor.c in place of Huddle")
     options = parser.parse_args()
     if not 0 < options.keys <= min(IMPORTED_KEYS, capacity(options.bytes)) - LISTED_KEYS:
         parser.error(f"so many keys, and {LISTED_KEYS:,} for the list, do not fit into a session")
-    starters: list[Callable[[], AbstractContextManager[Store]]] = [stores.huddle]
+    starters: list[Callable[[], AbstractContextManager[Store]]] = []
+    starters.append(stores.floor if options.floor else stores.huddle)
     starters += ([partial(stores.huddle, options.beside, "Other")] if options.beside
                  else [partial(stores.nats, options.folder), partial(stores.etcd, options.folder)])
     load = Workload(options.keys, options.bytes)

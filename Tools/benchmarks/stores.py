@@ -1,5 +1,6 @@
 """Starts three servers of Huddle, NATS or etcd, which all sync a write before they acknowledge it."""
 
+import socket
 import subprocess
 import tempfile
 import time
@@ -9,6 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from etcd_client import EtcdClient
+from huddle_client import HuddleClient
 from nats_client import NatsClient
 from servers import HUDDLE, etcd_cluster, free_ports, leader_of, retry, room
 from store_client import Client
@@ -76,3 +78,30 @@ def nats(folder: Path) -> Iterator[Store]:
 
         retry(find_leader)
         yield Store("NATS", processes, lambda index: NatsClient(ports[index]), find_leader)
+
+
+@contextmanager
+def floor() -> Iterator[Store]:
+    """Starts the C program that does only what Huddle's guarantees require; the first server leads."""
+    with tempfile.TemporaryDirectory(dir="/var/tmp") as data, ExitStack() as stack:
+        source = Path(__file__).with_name("store-floor.c")
+        subprocess.run(["cc", "-O2", "-o", f"{data}/floor", source, "-lsodium"], check=True)
+        peers: list[list[socket.socket]] = [[], [], []]
+        with socket.create_server(("127.0.0.1", 0)) as server:
+            for follower in peers[1:]:
+                follower.append(stack.enter_context(socket.create_connection(server.getsockname())))
+                peers[0].append(stack.enter_context(server.accept()[0]))
+        processes = []
+        for index, links in enumerate(peers):
+            for link in links:
+                link.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            listener = stack.enter_context(socket.create_server(f"{data}/{index}", family=socket.AF_UNIX))
+            descriptors = [each.fileno() for each in [listener, *links]]
+            command = [f"{data}/floor", f"{data}/{index}.log", *map(str, descriptors)]
+            processes.append(stack.enter_context(subprocess.Popen(command, pass_fds=descriptors)))
+            stack.callback(processes[-1].kill)
+        store = Store("Floor", processes, lambda index: HuddleClient(f"{data}/{index}"), lambda: 0)
+        # This waits until the servers have made their logs.
+        with closing(store.connect(0)) as client:
+            client.lock_and_unlock()
+        yield store
