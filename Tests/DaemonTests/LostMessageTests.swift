@@ -66,6 +66,35 @@ struct LostMessageTests {
         }
     }
 
+    @Test("a subscription follows a session that ends and starts again while it joins")
+    func replacedSession() async throws {
+        try await Cluster.room(of: 3) { cluster in
+            let (publisher, subscriber) = try (cluster.program(on: 0), cluster.program(on: 2))
+            let fields: KeyValuePairs<String, JSON?> = [
+                "session": "game", "channel": "c", "text": "move",
+            ]
+            var (events, isOpen): ([String], Bool) = ([], false)
+            subscriber.onEvent = { kind, _ in events.append(kind) }
+            subscriber.onMessage = { events.append(String(decoding: $0.payload, as: UTF8.self)) }
+            try await cluster.ask(publisher, "messages.publish", fields)
+            try await cluster.run(for: .seconds(1))
+            // The subscriber's node hears of the end only after it has asked to join.
+            cluster.simulation.network.set(delay: .milliseconds(200))
+            try await cluster.run(for: .seconds(10))
+            try await cluster.ask(publisher, "session.end", ["session": "game"])
+            publisher.ask("messages.publish", ["session": "game", "channel": "x", "text": ""]) {
+                _ in
+            }
+            subscriber.ask("messages.subscribe", ["session": "game", "channel": "c"]) {
+                isOpen = (try? $0.get()) != nil
+            }
+            try await cluster.run(for: .seconds(10))
+            try await cluster.ask(publisher, "messages.publish", fields)
+            try await cluster.run(for: .seconds(1))
+            #expect(isOpen && events == ["gap", "move"])
+        }
+    }
+
     @Test("a publisher that a majority room has dropped still tells of the loss")
     func droppedPublisher() async throws {
         try await Cluster.room(of: 3) { cluster in

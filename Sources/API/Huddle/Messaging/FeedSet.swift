@@ -36,6 +36,9 @@ package struct ChannelSelector: Sendable {
 
 /// A ``MessageFeed`` for each selected channel, which is made when that channel is first used.
 package final class FeedSet: Sendable {
+    /// Stands for an inbox; a standing session that starts again has the same identifier, but a new inbox.
+    final class Origin: Sendable {}
+
     private struct State {
         /// In the order of their making, so that a simulation repeats.
         var feeds: [(channel: Channel, feed: MessageFeed)] = []
@@ -47,11 +50,13 @@ package final class FeedSet: Sendable {
     package let feeds: AsyncStream<MessageFeed>
     let selector: ChannelSelector
     let interest: DeclaredInterest
+    fileprivate let origin: Origin
 
     private let continuation: AsyncStream<MessageFeed>.Continuation
     private let state: Mutex<State> = Mutex(State())
 
-    init(_ selector: ChannelSelector, interest: DeclaredInterest) {
+    init(_ selector: ChannelSelector, interest: DeclaredInterest, of origin: Origin) {
+        self.origin = origin
         self.selector = selector
         self.interest = interest
         (feeds, continuation) = AsyncStream.makeStream()
@@ -119,6 +124,11 @@ extension Session {
     /// Begins to read channels for a client; `isAnnounced` unless a publisher in reach may not know of that yet.
     package func feeds(for selector: ChannelSelector) async -> (feeds: FeedSet, isAnnounced: Bool) {
         await handle.perform { await $0.inbox.open(selector) }
+    }
+
+    /// Returns whether the session has ended since the feeds were opened, and another has taken its place.
+    package func hasReplaced(_ feeds: FeedSet) async -> Bool {
+        await handle.perform { !$0.context.isOver && $0.inbox.origin !== feeds.origin }
     }
 
     /// Seals the feeds once they have what the publishers in reach have queued for them until now.

@@ -10,6 +10,7 @@ final class SessionInbox {
         weak var value: FeedSet?
     }
 
+    let origin: FeedSet.Origin = FeedSet.Origin()
     private let session: SessionContext
     /// Whether a reliable channel counts as read from its first message on, as in a daemon.
     private let opensChannels: Bool
@@ -73,7 +74,7 @@ final class SessionInbox {
 
     /// The same for a client's subscription; also returns whether all publishers in reach have confirmed it.
     func open(_ selector: ChannelSelector) async -> (feeds: FeedSet, isAnnounced: Bool) {
-        let set: FeedSet = FeedSet(selector, interest: DeclaredInterest(session.port))
+        let set: FeedSet = FeedSet(selector, interest: DeclaredInterest(session.port), of: origin)
         if selector.isPrefix {
             feedSets.removeAll { $0.value?.isOpen != true }
             feedSets.append(WeakFeedSet(value: set))

@@ -226,7 +226,10 @@ actor SubscriptionTable: LoopActor {
     private func follow(_ session: Session, for entry: Entry) async -> GroupSessionError? {
         let feeds: FeedSet = entry.feeds
         defer { feeds.finish() }
-        for await event in await session.events {
+        let events: MailboxSequence<SessionEvent> = await session.events
+        // The feeds were opened before the join, which may have reached a later session of that name.
+        if await session.hasReplaced(feeds) { return .ended(by: nil) }
+        for await event in events {
             if case .back = event { await entry.output.announceGap() }
             if case .invalidated(let reason) = event { return reason }
         }
