@@ -13,7 +13,7 @@ package struct ConditionsParser {
     private static let unsupported: [String: String] = [
         "loss_corr": correlationHint,
         "gap": "not supported; use a probability, as in reorder 20%",
-        "ecn": "not supported",
+        "codel": "write aqm codel",
         "seed": "not supported; the same settings always give the same sequence of faults",
     ]
     private static let correlationHint: String =
@@ -143,6 +143,13 @@ package struct ConditionsParser {
         case "queue": conditions.queue = try FaultUnits.queue(value(of: key), key)
         case "limit":
             conditions.queue = try .packets(Int(FaultUnits.count(value(of: key), key, in: 1...1e5)))
+        case "aqm":
+            let name: String = try value(of: key)
+            guard let isCoDel = ["codel": true, "taildrop": false][name.lowercased()] else {
+                throw FaultSyntaxError(key: key, reason: "`\(name)` is not codel or taildrop")
+            }
+            conditions.usesCoDel = isCoDel
+        case "ecn": conditions.usesECN = true
         case "mtu": conditions.mtuBytes = try FaultUnits.size(value(of: key), key)
         default: throw FaultSyntaxError(key: key, reason: Self.unsupported[key] ?? Self.hint(key))
         }
@@ -253,7 +260,7 @@ package struct ConditionsParser {
         }
         let prerequisites: KeyValuePairs<String, String> = [
             "copies": "duplicate", "bits": "corrupt", "by": "reorder", "dist": "jitter",
-            "queue": "rate", "limit": "rate",
+            "queue": "rate", "limit": "rate", "aqm": "rate", "ecn": "aqm",
         ]
         for (key, needed) in prerequisites where keys.contains(key) && !keys.contains(needed) {
             if needed == "rate", keys.contains("trace") { continue }

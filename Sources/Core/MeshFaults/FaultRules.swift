@@ -94,6 +94,7 @@ package struct FaultRules: Sendable {
         address: SocketAddress,
         node: NodeID?,
         cutsOnly: Bool = false,
+        isECNCapable: Bool = false,
         now: Instant
     ) -> [Delivery]? {
         expire(now: now)
@@ -105,6 +106,7 @@ package struct FaultRules: Sendable {
         let link: Link = openLink(for: route, in: index)
         let deliveries: [Delivery]? = entries[index].links[link]?.submit(
             byteCount: byteCount,
+            isECNCapable: isECNCapable,
             now: now
         )
         if deliveries?.isEmpty == true {

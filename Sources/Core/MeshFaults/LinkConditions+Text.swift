@@ -28,7 +28,8 @@ extension LinkConditions {
         ("ge", "1%/25%/100%/0%"), ("preset", "wifi-busy"), ("duplicate", "5%"), ("copies", "1"),
         ("corrupt", "2%"), ("bits", "1"), ("police", "10Mbit/s"), ("burst", "60kB"),
         ("rate", "10Mbit/s"), ("trace", "link.trace"), ("queue", "25pkt"),
-        ("limit", "25"), ("slot", "1ms 4ms"), ("delay", "20ms"), ("rtt", "40ms"), ("jitter", "5ms"),
+        ("limit", "25"), ("aqm", "codel"), ("ecn", ""),
+        ("slot", "1ms 4ms"), ("delay", "20ms"), ("rtt", "40ms"), ("jitter", "5ms"),
         ("dist", "normal"), ("keep_order", ""), ("reorder", "10%"), ("by", "5ms"),
     ]
 }
@@ -65,6 +66,8 @@ extension LinkConditions: CustomStringConvertible {
         case .packets(let count): words.append("queue \(count)pkt")
         case .time(let time): words.append("queue \(FaultUnits.text(time))")
         }
+        if usesCoDel { words.append("aqm codel") }
+        if usesECN { words.append("ecn") }
         if let slotIntervals {
             let bounds: [Duration] = [slotIntervals.lowerBound, slotIntervals.upperBound]
             words.append("slot \(bounds.map(FaultUnits.text).joined(separator: " "))")

@@ -28,6 +28,10 @@ public struct LinkConditions: Hashable, Sendable {
     package var trace: LinkTrace?
     /// How much may wait for the capacity; key `queue`.
     public var queue = QueueLimit.automatic
+    /// Whether CoDel keeps that queue short; key `aqm`.
+    package var usesCoDel: Bool = false
+    /// Whether CoDel marks the packets that allow it, instead of dropping them; key `ecn`.
+    package var usesECN: Bool = false
     /// The shortest and longest time between the slots in which datagrams leave together; key `slot`.
     package var slotIntervals: ClosedRange<Duration>?
     /// The added one-way time; key `delay`.

@@ -6,6 +6,8 @@ package struct Delivery: Hashable, Sendable {
     package var delay: Duration
     /// The part of ``delay`` until the datagram has left the bottleneck.
     var queueing: Duration = .zero
+    /// Whether a queue has marked it as a sign of congestion.
+    package internal(set) var isMarked: Bool = false
     /// The bits that arrive flipped, counted from bit 0 of byte 0; mostly none.
     package var flippedBits: [Int]
 
@@ -97,6 +99,9 @@ package struct LinkFaults: Sendable {
     private var bucket: PolicerBucket = PolicerBucket()
     private var queue = RateQueue()
     private var traceQueue: TraceQueue = TraceQueue()
+    private var codel: CoDel = CoDel()
+    /// When the bottleneck will have sent all that waits.
+    private var lastExit: Instant = .distantPast
     private var slots: SlotGate = SlotGate()
     private var lastDeparture = Instant(nanoseconds: .min)
 
@@ -113,15 +118,20 @@ package struct LinkFaults: Sendable {
     }
 
     /// Submits a datagram of `byteCount` bytes and answers when its copies arrive; none if lost.
-    package mutating func submit(byteCount: Int, now: Instant) -> [Delivery] {
+    package mutating func submit(
+        byteCount: Int,
+        isECNCapable: Bool = false,
+        now: Instant
+    ) -> [Delivery] {
         var deliveries: [Delivery] = []
-        submit(byteCount: byteCount, now: now, into: &deliveries)
+        submit(byteCount: byteCount, isECNCapable: isECNCapable, now: now, into: &deliveries)
         return deliveries
     }
 
     /// Submits a datagram of `byteCount` bytes and appends when its copies arrive; none if lost.
     package mutating func submit(
         byteCount: Int,
+        isECNCapable: Bool = false,
         now: Instant,
         into deliveries: inout [Delivery]
     ) {
@@ -146,7 +156,7 @@ package struct LinkFaults: Sendable {
             counters.copies &+= UInt64(copies - 1)
         }
         for copy in 0..<copies {
-            if let delivery = pass(ordinal, copy: UInt64(copy), byteCount, now) {
+            if let delivery = pass(ordinal, copy: UInt64(copy), byteCount, isECNCapable, now) {
                 deliveries.append(delivery)
                 counters.delivered &+= 1
                 counters.delay += delivery.delay
@@ -161,6 +171,8 @@ package struct LinkFaults: Sendable {
     mutating func clearQueue() {
         (queue, traceQueue, slots) = (RateQueue(), TraceQueue(), SlotGate())
         lastDeparture = Instant(nanoseconds: .min)
+        lastExit = .distantPast
+        codel = CoDel()
     }
 
     /// Queues a datagram that other conditions have admitted, even if that exceeds the queue's limit.
@@ -205,6 +217,7 @@ package struct LinkFaults: Sendable {
         _ ordinal: UInt64,
         copy: UInt64,
         _ byteCount: Int,
+        _ isECNCapable: Bool,
         _ now: Instant
     ) -> Delivery? {
         // Each copy has draws of its own: the stream is shifted by a key of the copy.
@@ -216,7 +229,9 @@ package struct LinkFaults: Sendable {
         }
         let conforms: Bool =
             conditions.policer.map { bucket.admits(byteCount, under: $0, now: now) } ?? true
-        guard conforms, let sent = leaveBottleneck(byteCount, now: now) else {
+        delivery.isMarked = conditions.usesCoDel && conforms && signalsCongestion(now: now)
+        let survives: Bool = !delivery.isMarked || conditions.usesECN && isECNCapable
+        guard conforms, survives, let sent = leaveBottleneck(byteCount, now: now) else {
             counters.overflowed &+= 1
             lastDrop = .overflowed
             return nil
@@ -248,11 +263,23 @@ package struct LinkFaults: Sendable {
         return departure
     }
 
+    private mutating func signalsCongestion(now: Instant) -> Bool {
+        let rate: Double? =
+            conditions.trace?.meanBitsPerSecond ?? conditions.rateBitsPerSecond.map(Double.init)
+        guard let rate else { return false }
+        let start: Instant = max(now, lastExit)
+        return codel.signals(after: start - now, at: start, bitsPerSecond: rate)
+    }
+
     private mutating func leaveBottleneck(_ byteCount: Int, now: Instant) -> Instant? {
-        guard let trace = conditions.trace else {
-            return queue.pass(byteCount, now: now, conditions)
-        }
-        return traceQueue.pass(byteCount, now: now, trace: trace, limit: conditions.queue)
+        let exit: Instant? =
+            if let trace = conditions.trace {
+                traceQueue.pass(byteCount, now: now, trace: trace, limit: conditions.queue)
+            } else {
+                queue.pass(byteCount, now: now, conditions)
+            }
+        lastExit = exit ?? lastExit
+        return exit
     }
 
     private func flippedBits(_ streams: Streams, _ ordinal: UInt64, _ byteCount: Int) -> [Int] {

@@ -5,6 +5,9 @@ package import MeshWire
 /// The rules' counters follow each datagram to its end: it is delivered, still held, or dropped for a
 /// named cause. Their delays are measured when a datagram is released.
 package struct NetworkEmulator: Sendable {
+    /// A packet's explicit congestion notification, which the caller reads from and writes to its header.
+    package enum ECN: Sendable { case incapable, capable, marked }
+
     /// Where a datagram travels.
     package struct Route: Sendable {
         package let direction: FaultDirection
@@ -15,6 +18,7 @@ package struct NetworkEmulator: Sendable {
         package let node: NodeID?
         /// Whether the datagram must not be coalesced with others when it is sent.
         package let standsAlone: Bool
+        package var ecn: ECN = .incapable
 
         package init(
             _ direction: FaultDirection,
@@ -86,6 +90,7 @@ package struct NetworkEmulator: Sendable {
             address: route.address,
             node: route.node,
             cutsOnly: cutsOnly,
+            isECNCapable: route.ecn != .incapable,
             now: now
         )
         guard !Self.passesAtOnce(deliveries), let deliveries, let period = rules.lastPeriod else {
@@ -95,6 +100,8 @@ package struct NetworkEmulator: Sendable {
         for delivery in deliveries {
             var copy: [UInt8] = bytes.copied
             delivery.corrupt(&copy, from: headerBytes)
+            var route: Route = route
+            if delivery.isMarked { route.ecn = .marked }
             let held: Held = Held(
                 datagram: (route, copy),
                 arrival: now,
