@@ -206,7 +206,7 @@ let package = Package(
             [
                 "HuddleClient", "HuddleStorage", "HuddleMeasurement",
                 "HuddleConsole", "HuddleControl", "HuddleSQLite", "HuddleTesting", "Huddle",
-                "MeshEngine",
+                "MeshEngine", "MeshSimulator",
                 "MeshFaults", "MeshNet", "MeshStore", "MeshWire",
             ]
         ),

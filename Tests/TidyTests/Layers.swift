@@ -83,7 +83,7 @@ enum Layers {
         "HuddleLab": [
             "HuddleClient", "HuddleStorage", "HuddleMeasurement",
             "HuddleConsole", "HuddleControl", "HuddleSQLite", "HuddleTesting", "Huddle",
-            "MeshEngine", "MeshFaults",
+            "MeshEngine", "MeshFaults", "MeshSimulator",
             "MeshNet", "MeshStore", "MeshWire",
         ],
         "DaemonSimulator": [
@@ -200,6 +200,7 @@ enum Layers {
         "Sources/Core/MeshCrypto/AEGISCipher.swift",
         "Sources/System/MeshNet/LinuxCalls.swift",
         "Sources/System/MeshNet/FrameRing.swift",
+        "Sources/System/MeshNet/FileCallTrap.swift",
         "Sources/System/MeshNet/EventLoop+Executor.swift",
         "Sources/System/MeshStore/FileCalls.swift", "Sources/System/MeshStore/FilePath.swift",
         "Sources/System/MeshStore/FileAttributes.swift",

@@ -416,6 +416,47 @@ int linux_bind(int fd, linux_address address, bool ipv6) {
     return RETRY(bind(fd, &storage.any, size));
 }
 
+int linux_leave_network(void) { return RETRY(unshare(CLONE_NEWNET)); }
+
+int linux_flow_open(bool is_datagram, linux_address local, linux_address peer) {
+    linux_address either = local.port ? local : peer;
+    bool ipv6 = either.high != 0 || either.low >> 32 != 0xffff;
+    int type = is_datagram ? SOCK_DGRAM : peer.port ? SOCK_STREAM : SOCK_STREAM | SOCK_NONBLOCK;
+    int fd = RETRY(socket(ipv6 ? AF_INET6 : AF_INET, type | SOCK_CLOEXEC, 0));
+    if (fd < 0) return fd;
+    if (is_datagram) {
+        setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &(int){4 << 20}, sizeof(int));
+    } else {
+        // The proxy must neither delay small writes nor hide a slow link behind a long queue.
+        setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
+        setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &(int){256 << 10}, sizeof(int));
+    }
+    int result = 0;
+    if (local.port) {
+        setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int));
+        setsockopt(fd, IPPROTO_IP, IP_FREEBIND, &(int){1}, sizeof(int));
+        result = linux_bind(fd, local, ipv6);
+    }
+    address_storage storage;
+    socklen_t size = encode_address(peer, ipv6, &storage);
+    if (result >= 0) result = peer.port ? RETRY(connect(fd, &storage.any, size)) : RETRY(listen(fd, SOMAXCONN));
+    if (result < 0) close(fd);
+    return result < 0 ? result : fd;
+}
+
+linux_accepted linux_flow_accept(int fd) {
+    address_storage storage = {0};
+    socklen_t size = sizeof storage;
+    int accepted = RETRY(accept4(fd, &storage.any, &size, SOCK_CLOEXEC));
+    return (linux_accepted){accepted, decode_address(&storage.any)};
+}
+
+void linux_flow_end(int fd, bool resets) {
+    // Connecting to nothing aborts a connection, and keeps the descriptor valid for other threads.
+    if (resets) connect(fd, &(struct sockaddr){.sa_family = AF_UNSPEC}, sizeof(struct sockaddr));
+    shutdown(fd, resets ? SHUT_RDWR : SHUT_WR);
+}
+
 int linux_local_port(int fd) {
     address_storage storage;
     socklen_t size = sizeof storage;

@@ -161,6 +161,20 @@ int linux_spawn(linux_launch how, const uint8_t *arguments, int64_t argument_byt
     return child;
 }
 
+int linux_execute(const uint8_t *arguments, int64_t argument_bytes, const uint8_t *environment,
+                  int64_t environment_bytes) {
+    char **words = word_list(arguments, argument_bytes);
+    char **variables = word_list(environment, environment_bytes);
+    // The threads of the Swift runtime block signals, and a program would inherit that.
+    sigset_t none;
+    sigemptyset(&none);
+    pthread_sigmask(SIG_SETMASK, &none, NULL);
+    int code = words && variables && execvpe(words[0], words, variables) < 0 ? errno : ENOMEM;
+    free(words);
+    free(variables);
+    return -code;
+}
+
 linux_child linux_wait_child(int process, bool blocks, bool reaps) {
     siginfo_t info = {0};
     int options = WEXITED | (blocks ? 0 : WNOHANG) | (reaps ? 0 : WNOWAIT);

@@ -175,8 +175,7 @@ func callAtExit(_ function: @escaping @convention(c) () -> Void) { atexit(functi
 
 /// Writes bytes to a socket; answers how many it took or a negated `errno`.
 func writeBytes(_ descriptor: Int32, _ bytes: ArraySlice<UInt8>) -> Int {
-    guard !bytes.isEmpty else { return 0 }
-    return unsafe bytes.withUnsafeBufferPointer { buffer in
+    unsafe bytes.withUnsafeBufferPointer { buffer in
         unsafe Int(linux_socket_write(descriptor, buffer.baseAddress, Int64(buffer.count)))
     }
 }
@@ -304,4 +303,9 @@ func watchOpens(of path: String) -> Int32 { unsafe linux_watch_opens(path) }
 
 func tuneTCP(_ socket: Int32, congestion: String) -> Int32 {
     unsafe linux_tcp_tune(socket, congestion)
+}
+
+/// `execvpe`, with words that each end with a zero byte.
+func execute(_ arguments: [UInt8], environment: [UInt8]) -> Int32 {
+    unsafe linux_execute(arguments, Int64(arguments.count), environment, Int64(environment.count))
 }

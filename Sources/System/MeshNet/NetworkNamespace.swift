@@ -15,6 +15,16 @@ package final class NetworkNamespace: Sendable {
     /// Where other processes find it while this value lives, as an argument of `nsenter --net=`.
     package var path: String { "/proc/\(processID())/fd/\(descriptor.number)" }
 
+    /// Moves the calling thread there, for good.
+    package func enter() throws(SystemError) {
+        try checked("setns", linux_set_network(descriptor.number))
+    }
+
+    /// Moves the calling thread into an empty network, for good; the other threads stay where they are.
+    package static func enterNew() throws(SystemError) {
+        try checked("unshare", linux_leave_network())
+    }
+
     /// Runs `body` there: sockets and meters that it makes stay there.
     package func perform<Result: ~Copyable>(
         _ body: () throws(SystemError) -> Result

@@ -95,6 +95,13 @@ package struct ProcessLaunch: Sendable {
         return try checked("execve", id)
     }
 
+    /// Replaces this process with the program; returns only if that fails.
+    package func replaceThisProcess() -> SystemError {
+        assert(settings.is_attached)
+        let code: Int32 = execute(Self.joined(command), environment: Self.joined(environment))
+        return SystemError(call: "execve", code: -code)
+    }
+
     private static func descriptor(
         for stream: Stream,
         opened: inout [Int32]

@@ -50,6 +50,10 @@ typedef struct {
 int linux_spawn(linux_launch how, const uint8_t *arguments, int64_t argument_bytes,
                 const uint8_t *environment, int64_t environment_bytes);
 
+/// Replaces this process with a program from `PATH`, whose words are as above; returns only if that fails.
+int linux_execute(const uint8_t *arguments, int64_t argument_bytes, const uint8_t *environment,
+                  int64_t environment_bytes);
+
 /// A child that has ended.
 typedef struct {
     /// Its process ID; 0 if none has ended yet, and -ECHILD if there is no such child.
@@ -346,3 +350,48 @@ int linux_unlock(int fd);
 /// Calls `visit` with each name of a directory but "." and "..".
 int linux_list(int fd, void (*visit)(const char *name, void *context), void *context);
 uint32_t linux_effective_user(void);
+
+// MARK: The sockets of a proxy
+
+/// Moves the calling thread into a new network, from which it may not be allowed to return.
+int linux_leave_network(void);
+/// Opens a blocking socket that is bound to `local` and connected to `peer`; an address with port 0 is left out.
+///
+/// Without a peer, it is a listener that does not block.
+int linux_flow_open(bool is_datagram, linux_address local, linux_address peer);
+
+typedef struct {
+    int fd;
+    linux_address peer;
+} linux_accepted;
+
+linux_accepted linux_flow_accept(int fd);
+/// Ends the sending direction of a connection, or resets it.
+void linux_flow_end(int fd, bool resets);
+
+// MARK: The file calls of other processes
+
+/// A regular file, unless `error` is an errno.
+typedef struct {
+    int error;
+    uint64_t device, inode;
+    int64_t birth, size;
+} linux_file;
+
+enum { LINUX_NO_CALL, LINUX_WRITE, LINUX_ALLOCATE, LINUX_MAP, LINUX_SYNC, LINUX_SYNC_ALL, LINUX_HIDDEN };
+
+typedef struct {
+    uint64_t id;
+    int kind, thread, fd;
+    linux_file file;
+    int64_t offset, count;
+    bool is_synced;
+} linux_file_call;
+
+linux_file linux_file_at(const char *path);
+/// Makes the writes and syncs of the calling thread and of its future children wait; returns their listener.
+int linux_trap_file_calls(void);
+/// Waits for a call that concerns a regular file, and lets the others run; LINUX_NO_CALL once no process is left.
+linux_file_call linux_next_file_call(int listener);
+/// Lets a call run, or fails it with an errno.
+void linux_answer_file_call(int listener, uint64_t id, int code);
