@@ -1,3 +1,5 @@
+import MeshWire
+
 /// Whether the operations on one register could have happened one after the other (Herlihy, Wing
 /// 1990).
 ///
@@ -31,6 +33,8 @@ package enum Linearizability {
         package var called: Int
         /// `nil` stays open to the end.
         package var returned: Int?
+        /// The operations of one client take effect in the order of the history, even if their times overlap.
+        package var client: Int?
 
         package init(_ action: Action, _ outcome: Outcome, called: Int, returned: Int?) {
             self.action = action
@@ -127,14 +131,19 @@ extension Linearizability {
         }
 
         private struct Configuration: Hashable {
-            var done: [UInt64]
+            /// The XOR of the keys of the operations that are done; the set itself would grow with the history.
+            var done: UInt128 = 0
             var number: UInt64
         }
 
         private let history: [Operation]
+        private let keys: [UInt128]
         /// The list; its head stands first and is no event.
         private var events: [Event] = [Event(operation: -1, isCall: false)]
         private var returnOf: [Int]
+        /// For each operation, the last one of its client that has returned before it.
+        private var predecessors: [Int?] = []
+        private var isDone: [Bool]
         private var waiting = 0
         private var configuration: Configuration
         private var tried: Set<Configuration> = []
@@ -145,12 +154,17 @@ extension Linearizability {
         init(_ history: [Operation]) {
             self.history = history
             returnOf = Array(repeating: -1, count: history.count)
-            configuration = Configuration(
-                done: Array(repeating: 0, count: (history.count + 63) / 64),
-                number: 0
-            )
+            var random: SeededGenerator = SeededGenerator(seed: 0)
+            keys = history.map { _ in UInt128(random.next()) << 64 | UInt128(random.next()) }
+            configuration = Configuration(number: 0)
+            isDone = history.map { _ in false }
             var order: [(time: Int, event: Event)] = []
+            var latest: [Int: Int] = [:]
             for (place, operation) in history.enumerated() {
+                predecessors.append(operation.client.flatMap { latest[$0] })
+                if let client = operation.client, operation.returned != nil {
+                    latest[client] = place
+                }
                 order.append((operation.called, Event(operation: place, isCall: true)))
                 guard let returned = operation.returned else { continue }
                 order.append((returned, Event(operation: place, isCall: false)))
@@ -195,15 +209,16 @@ extension Linearizability {
         /// Lets the operation called here be the next, unless that was tried or cannot be.
         private mutating func take(_ call: Int) -> Bool {
             let operation = events[call].operation
-            guard let number = history[operation].apply(to: configuration.number) else {
-                return false
-            }
+            guard predecessors[operation].map({ isDone[$0] }) != false,
+                let number = history[operation].apply(to: configuration.number)
+            else { return false }
             var next = configuration
-            next.done[operation / 64] |= 1 << UInt64(operation % 64)
+            next.done ^= keys[operation]
             next.number = number
             guard tried.insert(next).inserted else { return false }
             taken.append((call, configuration.number))
             configuration = next
+            isDone[operation] = true
             unlink(call)
             if returnOf[operation] >= 0 {
                 unlink(returnOf[operation])
@@ -214,7 +229,8 @@ extension Linearizability {
 
         private mutating func putBack(_ call: Int) {
             let operation = events[call].operation
-            configuration.done[operation / 64] &= ~(1 << UInt64(operation % 64))
+            configuration.done ^= keys[operation]
+            isDone[operation] = false
             if returnOf[operation] >= 0 {
                 relink(returnOf[operation])
                 waiting += 1
