@@ -6,6 +6,7 @@ struct Descendants: Sendable {
     struct Entry {
         let id: Int32
         let group: Int32
+        let threadCount: Int
         fileprivate let parent: Int32
         fileprivate let ignoredSignals: UInt64
 
@@ -20,12 +21,12 @@ struct Descendants: Sendable {
     }
 
     /// Stops all, including those that are born meanwhile.
-    func freeze() {
+    func freeze(except isSpared: (Entry) -> Bool = { _ in false }) {
         var stopped: Set<Int32> = []
         var count: Int
         repeat {
             count = stopped.count
-            send(SIGSTOP) { !stopped.insert($0.id).inserted }
+            send(SIGSTOP) { isSpared($0) || !stopped.insert($0.id).inserted }
         } while stopped.count > count
     }
 
@@ -66,6 +67,12 @@ struct Descendants: Sendable {
         guard fields.count > 31, let parent = Int32(field(4)), let group = Int32(field(5)) else {
             return nil
         }
-        return Entry(id: id, group: group, parent: parent, ignoredSignals: UInt64(field(33)) ?? 0)
+        return Entry(
+            id: id,
+            group: group,
+            threadCount: Int(field(20)) ?? 1,
+            parent: parent,
+            ignoredSignals: UInt64(field(33)) ?? 0
+        )
     }
 }

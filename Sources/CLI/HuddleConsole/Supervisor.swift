@@ -40,6 +40,11 @@ package struct Supervisor {
     /// Stops all processes, including those that are born meanwhile.
     package func pause() { descendants.freeze() }
 
+    /// Stops the processes that a signal will reach in the same way after that.
+    ///
+    /// A stopped process gives a signal to any of its threads, and Python's main thread would sleep on.
+    package func pauseSingleThreaded() { descendants.freeze { $0.threadCount > 1 } }
+
     package func resume() { descendants.send(SIGCONT) }
 
     /// Sends SIGTERM to all processes, and resumes them.
