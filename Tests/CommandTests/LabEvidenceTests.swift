@@ -138,7 +138,7 @@ struct LabEvidenceTests {
         let outcome = try lab(
             "run",
             """
-            if [ $HUDDLE_NODE = a ]; then \(wrapper) sh -c 'echo $$ >pid; exec sleep 99' & wait; fi
+            if [ $HUDDLE_NODE = a ]; then trap 'exit 0' TERM; \(wrapper) sh -c 'echo $$ >pid; exec sleep 99' & wait; fi
             trap '' TERM
             until grep -qs 'T (stopped)' /proc/$(cat pid 2>/dev/null)/status; do sleep 0.05; done
             while test -e /proc/$(cat pid); do sleep 0.05; done

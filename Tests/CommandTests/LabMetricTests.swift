@@ -89,7 +89,7 @@ struct LabMetricTests {
     func coverage() {
         let expectations =
             Self.planted.flatMap(\.expectations) + Self.reported.map(\.expectation)
-            + LabNamespaceTests.tcpExpectations
+            + LabNamespaceTests.tcpExpectations + LabNamespaceTests.queueExpectations
         for metric in Metric.all {
             #expect(
                 expectations.contains {

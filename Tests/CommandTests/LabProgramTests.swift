@@ -19,12 +19,13 @@ struct LabProgramTests {
         in home: Home,
         _ keys: String = "",
         seconds: Int = 2,
-        grace: String = "60s"
+        grace: String = "60s",
+        ready: Bool = false
     ) throws -> Program.Outcome {
         try script.write(toFile: "\(home.folder)/p.sh", atomically: true, encoding: .utf8)
         try """
         { duration: "\(seconds)s", backend: "processes", nodes: ["a", "b"],
-          workload: [{ kind: "program", command: ["sh", "p.sh", " $x "], grace: "\(grace)" }], \(keys) }
+          workload: [{ kind: "program", command: ["sh", "p.sh", " $x "], grace: "\(grace)", ready: \(ready) }], \(keys) }
         """.write(toFile: "\(home.folder)/x.json5", atomically: true, encoding: .utf8)
         return try home.run(
             "lab",
@@ -34,6 +35,23 @@ struct LabProgramTests {
             "--out",
             "\(home.folder)/out"
         )
+    }
+
+    @Test("SIGTERM wakes the main thread of a program that has others")
+    func threadedProgram() throws {
+        let home = try Home()
+        defer { home.remove() }
+        let outcome = try run(
+            """
+            trap '' TERM; exec python3 -c 'import signal, sys, threading, time
+            signal.signal(signal.SIGTERM, lambda *_: sys.exit())
+            for _ in range(8): threading.Thread(target=time.sleep, args=[600], daemon=True).start()
+            print("{\\"ready\\": true}"); time.sleep(600)'
+            """,
+            in: home,
+            ready: true
+        )
+        #expect(outcome.code == 0, "\(outcome.output)\(outcome.errors)")
     }
 
     @Test("the example passes, and fails with a planted bug")

@@ -123,7 +123,7 @@ struct LabRealismTests {
         )
         #expect(
             output
-                == "10ms 9pkt 4 False\n10ms 9pkt 4 True\nt_s run seed from to metric value delay queue\n"
+                == "10ms 9pkt 4 False\n10ms 9pkt 4 True\nt_s run seed from to metric value delay queue flow\n"
         )
     }
 }

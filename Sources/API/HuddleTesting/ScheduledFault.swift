@@ -15,6 +15,9 @@ public struct ScheduledFault: Hashable, Sendable, CustomStringConvertible {
         /// Every kind.
         public static let all: [Kind] = [partition, kill, pause, link, powerCut]
 
+        /// The kinds that only real programs have.
+        package static let ofDisks: [Kind] = ["disk-full", "sync-error"].map(Kind.init)
+
         /// The kind's name in experiment files.
         public let description: String
     }

@@ -38,8 +38,10 @@ package actor ControlServer: LoopActor {
     )
     private var lastConnection: Int = 0
 
-    /// Whether any client has ever connected.
-    package var hasHadClient: Bool { lastConnection > 0 }
+    /// Whether any client has ever connected, also before ``start()``.
+    package var hasHadClient: Bool {
+        lastConnection > 0 || waitReadable([listener.descriptor], until: SystemClock.now())[0]
+    }
 
     /// Listens at `path`, which it evaluates again if the socket is deleted, as at a logout.
     package init(

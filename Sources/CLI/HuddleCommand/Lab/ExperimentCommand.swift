@@ -68,8 +68,7 @@ enum ExperimentCommand {
         } else if let directory {
             Terminal.print("report: \(directory.path.printable)/report.html")
         }
-        return [.passed: ExitCode.success, .failed: ExitCode.expectation][summary.verdict]
-            ?? ExitCode.failure
+        return summary.verdict.exitCode
     }
 
     /// Applies the seed and the backend of `invocation`, checks that programs may run, and returns any hosts.
@@ -156,8 +155,16 @@ enum ExperimentCommand {
             ])
         }
         var figures: Grid = Grid()
-        for key in run.metrics.keys.sorted()
-        where key.hasSuffix(".p50") || key.hasSuffix(".goodput") || key == "fast.loss" {
+        // A figure over several flows is shown for each of them instead.
+        let divided: Set<String> = Set(
+            run.metrics.keys.filter { $0.contains("(") }.map(Metric.withoutFlow)
+        )
+        for key in run.metrics.keys.sorted() where !divided.contains(key) {
+            let whole: String = Metric.withoutFlow(key)
+            guard
+                key.hasSuffix(".p50") || whole.hasSuffix(".goodput")
+                    || ["fast.loss", "queue.drops", "queue.marks"].contains(whole)
+            else { continue }
             let name: String = key.hasSuffix(".p50") ? String(key.dropLast(4)) : key
             let percentiles: [String] = ["p50", "p95", "p99", "p999", "max"].map {
                 "\($0) \(Metric.text(run.metrics["\(name).\($0)"], of: key))"
@@ -183,7 +190,9 @@ enum ExperimentCommand {
         let verdicts: String = run.expectations.isEmpty ? "no expectations to check" : checks.text
         let output: [String] = run.expectations.flatMap { check in
             let lines: [String] = (check.output ?? []).map { "  | \($0)" }
-            return (lines.isEmpty ? [] : ["last output (\(check.expectation)):"] + lines).map(
+            let title: String =
+                check.expectation.hasPrefix("the history") ? "operations" : "last output"
+            return (lines.isEmpty ? [] : ["\(title) (\(check.expectation)):"] + lines).map(
                 \.printable
             )
         }

@@ -27,7 +27,7 @@ enum ExperimentFile {
             { kind: "state", from: "*", rate: "2/s" },
           ],
 
-          // Faults: partition, heal, link, kill, leave, restart, pause and power-cut.
+          // Faults: partition, heal, link, kill, leave, restart, pause, power-cut, disk-full and sync-error.
           timeline: [{ at: "6s", fault: "partition", shape: "isolate:n3", for: "2s", id: "split" }],
 
           expect: [

@@ -25,7 +25,9 @@ struct RegressionGate {
         let name: String
         let isHigherBetter: Bool?
 
-        func matches(_ key: String) -> Bool { "\(key).".hasPrefix("\(name).") }
+        func matches(_ key: String) -> Bool {
+            [key, Metric.withoutFlow(key)].contains { "\($0).".hasPrefix("\(name).") }
+        }
     }
 
     private let limit: Double

@@ -19,10 +19,12 @@ struct Expectation: Sendable {
     private(set) var statistic: Statistic?
     private(set) var bound: Double = 0
     private var nodes: [Int] = []
+    private var flow: String?
 
     init(
         _ place: JSON5,
         nodes names: NodeNames,
+        flows: [String],
         timeline: Timeline,
         warmup: Double
     ) throws(FileError) {
@@ -54,18 +56,26 @@ struct Expectation: Sendable {
             at: place
         )
         try readStatistic(suffix, at: place)
-        for node in match.2?.split(separator: ",", maxSplits: 1) ?? [] {
-            guard !metric.name.hasPrefix("room.") else {
-                throw place.error("\(name) takes no nodes")
-            }
-            nodes.append(try names.node(node.trimmingCharacters(in: .whitespaces), at: place))
+        var selectors: Substring = match.2 ?? ""
+        if let first = selectors.split(separator: ",").first,
+            case let word = first.trimmingCharacters(in: .whitespaces), flows.contains(word)
+        {
+            flow = word
+            selectors = selectors[first.endIndex...].dropFirst()
+        }
+        if match.2 != nil, metric.family == "room" { throw place.error("\(name) takes no nodes") }
+        for node in selectors.split(separator: ",", maxSplits: 1) {
+            nodes.append(
+                try names.node(node.trimmingCharacters(in: .whitespaces), at: place, or: flows)
+            )
         }
         try readBound(words.first ?? "", at: place)
     }
 
-    /// Whether a sample is from and to the nodes that the expectation names.
-    func hasNodes(_ sample: Sample) -> Bool {
-        zip(nodes, [sample.from, sample.to]).allSatisfy { $0 == $1 }
+    /// Whether a sample has the flow and the nodes that the expectation names.
+    func selects(_ sample: Sample) -> Bool {
+        (flow == nil || flow == sample.flow)
+            && zip(nodes, [sample.from, sample.to]).allSatisfy { $0 == $1 }
     }
 
     private mutating func readStatistic(_ name: String?, at place: JSON5) throws(FileError) {

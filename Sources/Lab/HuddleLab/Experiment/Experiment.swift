@@ -19,7 +19,6 @@ package struct Experiment: Sendable {
     private enum TraceOffset: String, CaseIterable { case none, random }
 
     package static let byteLimit: Int = 1 << 20
-    private static let runLimit: Int = 100
     private static let messageLimit: Double = 2e6
 
     package let name: String
@@ -42,6 +41,16 @@ package struct Experiment: Sendable {
     private(set) var randomTimeline: RandomTimeline?
     /// The command that judges the history of a run.
     private(set) var check: [String]?
+    /// The built-in checker that does so instead.
+    private(set) var model: HistoryModel?
+    /// The command that prints the programs' own leader.
+    private(set) var leaderCommand: [String]?
+    private(set) var bottlenecks: [Bottleneck] = []
+    /// Whether the cells differ in more than their links; this is then the first, and ``fixed`` makes each.
+    let hasVariables: Bool
+    /// The commands that the runs start.
+    package private(set) var commands: [String] = []
+    private var flows: FlowNames
     private(set) var programs: [Program] = []
     private(set) var workloads: [Workload] = []
     private(set) var timeline: Timeline
@@ -50,20 +59,22 @@ package struct Experiment: Sendable {
 
     package var nodeCount: Int { nodes.all.count }
     package var runCount: Int { cells.count * repeats }
-    /// The commands that a run starts.
-    package var commands: [String] {
-        (programs.flatMap { [$0.command, $0.probe] } + [check]).compactMap {
-            $0?.joined(separator: " ")
-        }
+    var isHistoryChecked: Bool { check != nil || model != nil }
+    /// Whether the nodes form their room only when a program connects to one.
+    var formsRoomOnDemand: Bool {
+        backend == .namespaces && !measuresHuddle && source["room"] == nil
     }
     /// Whether Huddle's own traffic is a subject of the experiment, whatever its programs do.
     var measuresHuddle: Bool {
         workloads.contains { $0.lane != .tcp } || programs.isEmpty && workloads.isEmpty
-            || expectations.contains { !["program", "tcp", "rtt"].contains($0.metric.family) }
+            || expectations.contains {
+                !["program", "tcp", "rtt", "queue"].contains($0.metric.family)
+            }
     }
     /// Why the experiment cannot run on its backend, if so.
     package var backendProblem: String? {
         guard backend == .namespaces else {
+            guard bottlenecks.isEmpty else { return "a bottleneck needs the namespaces backend" }
             return workloads.contains { $0.lane == .tcp }
                 ? "a workload with the lane 'tcp' needs the namespaces backend" : nil
         }
@@ -79,6 +90,10 @@ package struct Experiment: Sendable {
         let root: JSON5 = try JSON5.parse(text)
         let own: String = try Self.resolve(root["folder"], from: folder)
         try self.init(root, folder: own, traces: TraceLibrary(folder: own))
+        for cell in cells.indices.dropFirst() where hasVariables {
+            let other: Experiment = try fixed(cell: cell, seed: seed, faults: [])
+            commands += other.commands.filter { !commands.contains($0) }
+        }
         if let place = root["faults"] {
             do {
                 _ = try fixed(
@@ -92,14 +107,18 @@ package struct Experiment: Sendable {
         }
     }
 
-    private init(_ root: JSON5, folder: String, traces: TraceLibrary) throws(FileError) {
-        (source, self.folder, self.traces) = (root, folder, traces)
+    private init(_ file: JSON5, folder: String, traces: TraceLibrary) throws(FileError) {
+        (source, self.folder, self.traces) = (file, folder, traces)
+        repeats = try file["repeat"]?.integer(in: 1...Matrix.runLimit) ?? 1
+        let matrix: Matrix = try Matrix(of: file, repeats: repeats)
+        let root: JSON5 = matrix.expand(file)
+        hasVariables = matrix.hasVariables
         let fields: Fields = try Fields(
             root,
             keys: [
                 "lab", "name", "seed", "backend", "duration", "warmup", "repeat", "nodes", "room",
                 "links", "workload", "timeline", "expect", "matrix", "faults", "check", "folder",
-                "trace_offset",
+                "trace_offset", "bottlenecks", "leader",
             ]
         )
         if let version = fields["lab"], try version.text() != "1" {
@@ -115,32 +134,29 @@ package struct Experiment: Sendable {
                 "the duration must exceed zero and the warm-up"
             )
         }
-        repeats = try fields["repeat"]?.integer(in: 1...Self.runLimit) ?? 1
         nodes = try NodeNames(fields.require("nodes"))
+        flows = FlowNames(besides: nodes.all)
         timeline = try Timeline(fields["timeline"], nodes: nodes, duration: duration)
         if let room = fields["room"] {
             let settings: Fields = try Fields(room, keys: ["policy", "durable"])
             requiresMajority = try settings["policy"]?.choice("policy") != Policy.available
             isDurable = try settings["durable"]?.flag() ?? false
         }
-        try readCells(links: fields["links"], matrix: fields["matrix"])
+        for item in try fields["bottlenecks"]?.list(limit: Bottleneck.limit) ?? [] {
+            bottlenecks.append(try Bottleneck(item, nodes: nodes, flows: &flows, traces: traces))
+        }
+        try readCells(of: matrix, links: fields["links"])
         for item in try fields["workload"]?.list(limit: 32) ?? [] { try readWorkload(item) }
         for item in try fields["expect"]?.list(limit: 100) ?? [] { try readExpectation(item) }
         try readRandomness(fields)
         if fields["backend"] == nil,
             programs.contains(where: \.isServer) || workloads.contains(where: { $0.lane == .tcp })
+                || !bottlenecks.isEmpty
         {
             backend = .namespaces
         }
         if let problem = backendProblem { throw (fields["backend"] ?? root).error(problem) }
-        if let place = fields["check"] {
-            check = try place.command()
-            guard programs.contains(where: { !$0.isServer }) else {
-                throw place.error(
-                    "a check reads what programs print, so it needs a 'program' workload"
-                )
-            }
-        }
+        try readCommands(fields)
         warnings += timeline.omissions
         if timeline.faults.contains(where: {
             $0.kind.stopsNode && $0.end ?? 0 > duration
@@ -189,46 +205,60 @@ package struct Experiment: Sendable {
         if offsetsTraces, traces.files.isEmpty { warn("no link has a trace", at: place) }
     }
 
-    private mutating func readCells(links list: JSON5?, matrix: JSON5?) throws(FileError) {
-        let all: [Int] = Array(nodes.all.indices)
-        // Links with equal settings share their work.
-        var groups: [(settings: LinkSettings, pairs: [NodePair])] = [
-            (LinkSettings(), NodePair.all(from: all, to: all))
-        ]
-        for item in try list?.list(limit: 64) ?? [] {
-            let fields: Fields = try Fields(
-                item,
-                keys: ["between", "from", "to"] + LinkSettings.keys
-            )
-            let selected: Set<NodePair> = Set(try nodes.pairs(of: fields, at: item))
-            for index in groups.indices where groups[index].pairs.contains(where: selected.contains)
-            {
-                var changed: LinkSettings = groups[index].settings
-                try changed.apply(fields.members, traces: traces)
-                groups.append((changed, groups[index].pairs.filter(selected.contains)))
-                groups[index].pairs.removeAll(where: selected.contains)
+    private mutating func readCommands(_ fields: Fields) throws(FileError) {
+        if let place = fields["check"] {
+            if case .array = place.content {
+                check = try place.command()
+            } else if let known = HistoryModel(rawValue: try place.text().lowercased()) {
+                model = known
+            } else {
+                throw place.error(
+                    #"expected "set", "register", or a program and its arguments, such as ["python3", "check.py"]"#
+                )
             }
-            groups.removeAll(where: \.pairs.isEmpty)
+            guard programs.contains(where: { !$0.isServer }) else {
+                throw place.error(
+                    "a check reads what programs print, so it needs a 'program' workload"
+                )
+            }
         }
-        for overrides in try combinations(of: matrix) {
+        leaderCommand = try fields["leader"]?.command()
+        if let place = fields["leader"], programs.isEmpty {
+            throw place.error("'leader' needs a 'program' or 'server' workload")
+        }
+        if let fault = timeline.faults.first(where: \.kind.failsDisk), programs.isEmpty {
+            throw try fields.require("timeline").error(
+                "'\(fault.kind.rawValue)' affects only programs, so it needs a 'program' or 'server' workload"
+            )
+        }
+        commands = (programs.flatMap { [$0.command, $0.probe] } + [check, leaderCommand]).compactMap
+        {
+            $0?.joined(separator: " ")
+        }
+    }
+
+    private mutating func readCells(of matrix: Matrix, links list: JSON5?) throws(FileError) {
+        let rules: LinkRules = try LinkRules(list, nodes: nodes, traces: traces)
+        for (key, value) in rules.replaced(by: matrix.conditions(of: matrix.cells[0])) {
+            warn("the matrix replaces this '\(key)' in every run", at: value)
+        }
+        for assignments in matrix.cells {
             var cell: Cell = Cell()
-            for (key, value) in overrides {
+            for (key, value) in assignments {
                 cell.parameters.append(Parameter(key: key, value: try value.text()))
             }
-            for var group in groups {
-                try group.settings.apply(overrides, traces: traces)
-                try cell.links.add(
-                    group.pairs,
-                    settings: group.settings,
-                    faults: timeline.faults,
-                    duration: duration,
-                    traces: traces
-                )
+            cell.links = try rules.schedule(
+                with: matrix.conditions(of: assignments),
+                faults: timeline.faults,
+                duration: duration
+            )
+            for bottleneck in bottlenecks {
+                cell.links.limit(bottleneck.pairs, to: bottleneck.bitsPerSecond)
             }
             for warning in cell.links.warnings {
                 warn(
                     warning,
-                    at: list ?? matrix
+                    at: list ?? source["matrix"]
                         ?? timeline.faults.lazy.compactMap(\.change).first?.members[0].value
                 )
             }
@@ -236,26 +266,13 @@ package struct Experiment: Sendable {
         }
     }
 
-    private func combinations(
-        of matrix: JSON5?
-    ) throws(FileError) -> [[(key: String, value: JSON5)]] {
-        var combinations: [[(key: String, value: JSON5)]] = [[]]
-        guard let matrix else { return combinations }
-        for (key, list) in try Fields(matrix, keys: LinkSettings.keys).members {
-            let values: [JSON5] = try list.list(limit: Self.runLimit)
-            guard (1...Self.runLimit).contains(combinations.count * values.count * repeats) else {
-                throw list.error(
-                    "the matrix and 'repeat' must give from 1 to \(Self.runLimit) runs"
-                )
-            }
-            combinations = combinations.flatMap { prefix in values.map { prefix + [(key, $0)] } }
-        }
-        return combinations
-    }
-
     private mutating func readWorkload(_ item: JSON5) throws(FileError) {
         let fields: Fields = try Fields(item, keys: Workload.keys)
-        let workload: Workload = try Workload(fields, nodes: nodes, duration: duration)
+        var workload: Workload = try Workload(fields, nodes: nodes, duration: duration)
+        workload.name = try flows.add(
+            fields["name"],
+            otherwise: workload.congestion ?? workload.kind.rawValue
+        )
         guard workload.kind != .churn else { return try timeline.addChurn(workload, fields) }
         guard workload.kind != .program, workload.kind != .server else {
             let program: Program = try Program(workload, fields)
@@ -296,6 +313,7 @@ package struct Experiment: Sendable {
         let expectation: Expectation = try Expectation(
             item,
             nodes: nodes,
+            flows: flows.all,
             timeline: timeline,
             warmup: warmup
         )
@@ -320,8 +338,8 @@ package struct Experiment: Sendable {
         let measured: [String] =
             workloads.filter { $0.kind != .state }.flatMap {
                 [$0.lane == .tcp ? "tcp" : $0.kind.rawValue, $0.lane.rawValue]
-            } + programs.map { _ in "program" }
-        if ["bulk", "reliable", "fast", "tcp", "program"].contains(family),
+            } + programs.map { _ in "program" } + bottlenecks.map { _ in "queue" }
+        if ["bulk", "reliable", "fast", "tcp", "program", "queue"].contains(family),
             !measured.contains(family)
         {
             warn("no workload measures \(expectation.metric.name)", at: item)

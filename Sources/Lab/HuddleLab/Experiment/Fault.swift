@@ -3,7 +3,11 @@ struct Fault: Sendable {
     enum Kind: String, CaseIterable {
         case partition, heal, kill, leave, restart, pause, link
         case powerCut = "power-cut"
+        case diskFull = "disk-full"
+        case syncError = "sync-error"
 
+        var failsDisk: Bool { self == .diskFull || self == .syncError }
+        var concernsDisk: Bool { failsDisk || self == .powerCut }
         var stopsNode: Bool { self == .kill || self == .leave || self == .powerCut }
     }
 
@@ -40,8 +44,11 @@ struct Fault: Sendable {
     var shape: Shape = .isolate
     var change: LinkChange?
 
+    var aimsAtLeader: Bool { node == nil && cuts.isEmpty && kind != .link && kind != .heal }
+
     /// Returns the directions that the fault blocks, given the node that it selected.
     func blocked(around node: Int, nodeCount: Int) -> [NodePair] {
-        cuts.isEmpty && kind != .link ? shape.cuts(around: node, nodeCount: nodeCount) : cuts
+        cuts.isEmpty && kind != .link && !kind.failsDisk
+            ? shape.cuts(around: node, nodeCount: nodeCount) : cuts
     }
 }

@@ -18,6 +18,12 @@ struct LinkSchedule: Sendable {
     private(set) var conditions: [String: LinkConditions] = [:]
     /// The settings that have no effect.
     private(set) var warnings: [String] = []
+    /// The rate of the slowest bottleneck in front of each link, in bits per second.
+    private var limits: [NodePair: Double] = [:]
+
+    mutating func limit(_ pairs: [NodePair], to rate: Double) {
+        for pair in pairs { limits[pair] = min(limits[pair] ?? rate, rate) }
+    }
 
     /// Adds links that start with the same settings, and applies the timeline's `link` faults to them.
     mutating func add(
@@ -56,6 +62,7 @@ struct LinkSchedule: Sendable {
 
     /// Whether a link only delays at this time: it drops nothing, and its capacity has no limit.
     func onlyDelays(_ pair: NodePair, at time: Double) -> Bool {
+        guard limits[pair] == nil else { return false }
         guard let phase = phases[pair]?.last(where: { $0.start <= time }),
             var link = conditions[phase.text]
         else { return true }
@@ -97,7 +104,7 @@ struct LinkSchedule: Sendable {
             }
             bits += Double((counts[1] - counts[0]) * LinkTrace.opportunityBytes * 8)
         }
-        return bits / (interval.upperBound - interval.lowerBound)
+        return min(bits / (interval.upperBound - interval.lowerBound), limits[pair] ?? .infinity)
     }
 
     private mutating func phase(

@@ -31,7 +31,28 @@ struct LinkSettings: Hashable, Sendable {
         ["delay", "rtt"], ["loss", "ge", "preset"], ["queue", "limit"], ["rate", "trace"],
     ]
 
-    private var values: [String: String] = Profile.lan.values
+    static let perfect: LinkSettings = LinkSettings(nil)
+
+    private var values: [String: String]
+
+    init(_ profile: Profile? = .lan) { values = profile?.values ?? [:] }
+
+    /// Replaces the name of a profile at the start of some conditions by those of its own that they do not give.
+    static func expandingProfile(in text: String) -> String {
+        let words: [String] = text.lowercased().split { $0.isWhitespace || ",;:=".contains($0) }
+            .map(String.init)
+        guard let name = words.first, let profile = Profile(rawValue: name) else { return text }
+        var settings: LinkSettings = LinkSettings(profile)
+        settings.values = settings.values.filter { key, _ in
+            !words.contains { compete($0, key) || key == "loss_burst" && compete($0, "loss") }
+        }
+        return "\(settings.text) \(text.drop(while: \.isWhitespace).dropFirst(name.count))"
+    }
+
+    /// Returns whether setting one key undoes the other.
+    static func compete(_ key: String, _ other: String) -> Bool {
+        key == other || alternatives.contains { $0.contains(key) && $0.contains(other) }
+    }
 
     /// Applies a profile first, which replaces all settings, and then the other keys.
     mutating func apply(
@@ -50,7 +71,7 @@ struct LinkSettings: Hashable, Sendable {
                 values[other] = nil
             }
             let text: String = try value.text()
-            let isFlag: Bool = key == "down" || key == "keep_order"
+            let isFlag: Bool = ["down", "keep_order", "ecn"].contains(key)
             guard !isFlag || ["true", "false"].contains(text.lowercased()) else {
                 throw value.error("expected true or false")
             }

@@ -34,13 +34,14 @@ package struct Metric: Sendable {
         [
             "rtt", "reliable.rtt", "fast.rtt", "reliable.latency", "fast.age", "state.latency",
             "bulk.time", "failover.time", "rejoin.time", "tcp.rtt", "tcp.latency", "tcp.time",
+            "queue.delay",
         ].map { Metric(name: $0, kind: .distribution(), unit: .milliseconds) }
         + [
             "reliable.sent", "reliable.delivered", "reliable.missing", "reliable.duplicates",
             "reliable.out_of_order", "fast.sent", "fast.delivered", "fast.dropped",
             "state.writes", "state.acked",
             "state.lost_writes", "state.conflicts", "state.divergent", "room.view_changes",
-            "tcp.sent", "tcp.delivered", "tcp.missing",
+            "tcp.sent", "tcp.delivered", "tcp.missing", "queue.drops", "queue.marks",
         ].map { Metric(name: $0, kind: .counter, unit: .count) } + [
             Metric(name: "fast.loss", kind: .distribution(.mean), unit: .percent),
             Metric(name: "room.components", kind: .gauge, unit: .count),
@@ -61,6 +62,24 @@ package struct Metric: Sendable {
 
     /// The part of the name before its dot.
     var family: String { String(name.prefix { $0 != "." }) }
+
+    var isGoodput: Bool { unit == .bitsPerSecond }
+
+    /// Returns a key of a result without the flow that it may name, as in `tcp.goodput(cubic)`.
+    package static func withoutFlow(_ key: String) -> String {
+        guard let start = key.firstIndex(of: "("), let end = key.lastIndex(of: ")"), start < end
+        else { return key }
+        return String(key[..<start] + key[end...].dropFirst())
+    }
+
+    /// Returns the unit in which a key's values are plotted, and the factor that leads there.
+    static func plotUnit(of key: String) -> (scale: Double, name: String) {
+        unit(of: key) == .bitsPerSecond ? (1e-6, "Mbit/s") : (1, unit(of: key).rawValue)
+    }
+
+    private static func unit(of key: String) -> Unit {
+        all.first { "\(withoutFlow(key)).".hasPrefix("\($0.name).") }?.unit ?? .count
+    }
 
     /// Returns a built-in metric, or that of a program's samples.
     static func named(_ name: String) -> Metric? {
@@ -86,6 +105,7 @@ package struct Metric: Sendable {
         case ("tcp.delivered", _), ("tcp.rtt", .count), ("tcp.latency", .count):
             .samples(["tcp.sent"])
         case ("rtt", .count): .samples(["reliable.sent", "fast.sent", "tcp.sent"])
+        case ("queue.drops", _), ("queue.marks", _): .samples(["queue.delay"])
         case ("state.acked", _): .samples(["state.writes"])
         default: .own
         }
@@ -98,7 +118,8 @@ package struct Metric: Sendable {
 
     /// Returns zero for the counts that a result omits when they are zero.
     package static func valueIfOmitted(_ key: String) -> Double? {
-        key.hasSuffix(".unfinished") || key == "fast.dropped" ? 0 : nil
+        key.hasSuffix(".unfinished")
+            || ["fast.dropped", "queue.drops", "queue.marks"].contains(withoutFlow(key)) ? 0 : nil
     }
 
     /// Returns whether a higher value of a key is better, or `nil` if only the user knows.
@@ -110,13 +131,13 @@ package struct Metric: Sendable {
             "tcp.bytes",
             "tcp.hash_ok", "tcp.sent", "tcp.delivered",
         ]
-        return key.hasPrefix("program.") ? nil : benefits.contains(key)
+        return key.hasPrefix("program.") ? nil : benefits.contains(withoutFlow(key))
     }
 
     /// Formats the value of a key such as `fast.rtt.p99`.
     package static func text(_ value: Double?, of key: String) -> String {
         guard let value else { return "-" }
-        let unit: Unit = all.first { "\(key).".hasPrefix("\($0.name).") }?.unit ?? .count
+        let unit: Unit = unit(of: key)
         // A result file may hold any number.
         guard abs(value) < 1e18 else { return "\(value)" }
         // A program chooses its own scale.
@@ -153,6 +174,8 @@ struct Sample: Sendable {
     let value: Double
     var from: Int?
     var to: Int?
+    /// The name of its workload or bottleneck.
+    var flow: String?
     /// The most that the value may be, if it is not exact; infinite for a time that never ended.
     var limit: Double?
     /// The number of observations behind the value.

@@ -1,5 +1,6 @@
 /// A user's command that runs beside some nodes; times are in seconds since the start of a run.
 struct Program: Codable, Sendable {
+    let name: String
     let command: [String]
     let nodes: [Int]
     let start: Double
@@ -15,6 +16,7 @@ struct Program: Codable, Sendable {
 
     init(_ workload: Workload, _ fields: Fields) throws(FileError) {
         let place: JSON5 = try fields.require("command")
+        name = workload.name
         command = try place.command()
         guard workload.start < workload.end else {
             throw place.error("this program has no time to run")
@@ -46,6 +48,19 @@ struct Program: Codable, Sendable {
         if saysReady, start > 0 {
             try fields.reject(["at"], for: "a program with 'ready', which starts before the run")
         }
+    }
+
+    /// A server that runs for as long as its host.
+    init(server command: [String], probe: [String]?, on nodes: [Int]) {
+        name = "server"
+        self.command = command
+        self.nodes = nodes
+        self.probe = probe
+        start = 0
+        end = .greatestFiniteMagnitude
+        grace = 0
+        isServer = true
+        saysReady = probe != nil
     }
 
     /// The command on one line, for people.

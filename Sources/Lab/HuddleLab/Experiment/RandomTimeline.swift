@@ -19,15 +19,16 @@ struct RandomTimeline: Sendable {
         )
         var faults: RandomFaults = RandomFaults()
         if let list = fields["kinds"] {
+            let known: [ScheduledFault.Kind] = ScheduledFault.Kind.all + ScheduledFault.Kind.ofDisks
             faults.kinds = []
             for item in try list.list(limit: Self.countLimit) {
                 let name: String = try item.text().lowercased()
-                guard let kind = ScheduledFault.Kind.all.first(where: { $0.description == name })
+                guard let kind = known.first(where: { $0.description == name })
                 else {
                     throw item.unknown(
                         "kind of random fault",
                         name,
-                        among: ScheduledFault.Kind.all.map(\.description)
+                        among: known.map(\.description)
                     )
                 }
                 faults.kinds.append(kind)
@@ -156,7 +157,7 @@ struct RandomTimeline: Sendable {
             entry["delay"] = fault.delay.map(time)
         default:
             entry["node"] = nodes.count == 1 ? nodes[0] : .array(nodes)
-            entry[fault.kind == .pause ? "for" : "restart"] = length
+            entry[fault.kind == .kill || fault.kind == .powerCut ? "restart" : "for"] = length
         }
         return entry
     }

@@ -9,6 +9,7 @@ struct Timeline: Sendable {
     private static let ownKeys: KeyValuePairs<Fault.Kind, [String]> = [
         .kill: ["node", "restart"], .leave: ["node", "restart"], .powerCut: ["node", "restart"],
         .restart: ["node"], .pause: ["node", "for"], .partition: ["for", "shape", "groups"],
+        .diskFull: ["node", "for"], .syncError: ["node", "for"],
         .link: ["for", "between", "from", "to"] + LinkSettings.keys,
     ]
     private static let allKeys: [String] = ownKeys.flatMap(\.value).reduce(into: []) {

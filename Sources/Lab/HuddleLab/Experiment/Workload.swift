@@ -9,7 +9,7 @@ struct Workload: Codable, Sendable {
     enum Lane: String, CaseIterable, Codable { case reliable, fast, tcp }
 
     static let keys: [String] =
-        ["kind", "from", "at", "for"]
+        ["kind", "from", "at", "for", "name"]
         + specificKeys.flatMap(\.value)
         .reduce(into: []) { if !$0.contains($1) { $0.append($1) } }
     static let bulkMessageBytes: Int = 16_000
@@ -22,6 +22,8 @@ struct Workload: Codable, Sendable {
     ]
 
     let kind: Kind
+    /// The name of its samples' flow.
+    var name: String
     var senders: [Int] = [0]
     var receivers: [Int]
     var start: Double = 0
@@ -38,6 +40,7 @@ struct Workload: Codable, Sendable {
 
     init(_ kind: Kind, nodeCount: Int, duration: Double) {
         (self.kind, receivers, end) = (kind, Array(0..<nodeCount), duration)
+        name = kind.rawValue
     }
 
     init(_ fields: Fields, nodes: NodeNames, duration: Double) throws(FileError) {
@@ -48,7 +51,7 @@ struct Workload: Codable, Sendable {
         )
         let own: [String] = Self.specificKeys.first { $0.key == kind }?.value ?? []
         try fields.reject(
-            Self.keys.dropFirst(4).filter { !own.contains($0) },
+            Self.keys.dropFirst(5).filter { !own.contains($0) },
             for: "a \(kind) workload"
         )
         if [.state, .churn, .program, .server].contains(kind) { senders = receivers }

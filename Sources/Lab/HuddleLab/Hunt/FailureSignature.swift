@@ -11,7 +11,8 @@ struct FailureSignature: Sendable {
         self.check = check.expectation
         // Exit statuses tell failures apart, and times do not.
         cause = check.cause.replacing(/[\d.]+ s\b/, with: "")
-        let lines: [String] = check.output ?? []
+        // A built-in checker's cause says all, and its operations differ in each run.
+        let lines: [String] = check.witness.isEmpty ? check.output ?? [] : []
         // The history goes on around a program's error message.
         let messages: [String] = lines.filter { !$0.hasPrefix("{") && !$0.hasPrefix("[\"") }
         var words: Set<String> = []

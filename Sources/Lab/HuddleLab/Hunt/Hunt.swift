@@ -106,7 +106,8 @@ package struct Hunt {
         let subject: String =
             check.expectation.hasPrefix("the check")
             ? "the check fails before it has opened the history"
-            : "a program fails at its start"
+            : check.expectation.hasPrefix("the history")
+                ? "the history cannot be read" : "a program fails at its start"
         throw Failure(
             "file",
             ProgramStartup.message(

@@ -8,6 +8,8 @@ struct EthernetFrame {
     }
 
     static let headerBytes: Int = 14
+    /// Conditions count a datagram's payload, and add 28 bytes for its IP and UDP headers where they matter.
+    static let overheadBytes: Int = headerBytes + 28
 
     /// The node that it is for; `nil` if it is for all.
     let receiver: Int?

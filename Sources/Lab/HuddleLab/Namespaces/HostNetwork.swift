@@ -5,17 +5,30 @@ import HuddleClient
 package import HuddleConsole
 import MeshNet
 
-/// The network namespace of one host, with a virtual cable to this process's namespace.
-struct HostNetwork {
+/// The network namespace of one host, with a virtual cable to the namespace of the thread that makes it.
+struct HostNetwork: Sendable {
     /// The index of the cable's end on this side.
     let interface: Int32
-    private let namespace: NetworkNamespace
+    let namespace: NetworkNamespace
 
     /// Where another process finds the namespace.
     var path: String { namespace.path }
 
+    /// Keeps the cables' ends in the calling thread's network from sending router solicitations to the hosts.
+    static func silenceOwnPorts() {
+        try? Data("1".utf8).write(to: URL(filePath: "/proc/sys/net/ipv6/conf/default/disable_ipv6"))
+    }
+
     /// `interface` must be new, because an earlier host's cable lasts as long as its sockets.
-    init(node: Int, of nodeCount: Int, interface: Int32) throws(Failure) {
+    ///
+    /// `rest` is a script that finishes the host's setup.
+    init(
+        node: Int,
+        of nodeCount: Int,
+        interface: Int32,
+        usesECN: Bool,
+        then rest: String = ""
+    ) throws(Failure) {
         self.interface = interface
         do {
             namespace = try NetworkNamespace()
@@ -29,16 +42,22 @@ struct HostNetwork {
             others.map { "neighbor add \(address($0)) lladdr \($0.ethernet) dev eth0" }
                 .joined(separator: "\n")
         }
+        let thread: String =
+            (try? FileManager.default.destinationOfSymbolicLink(atPath: "/proc/thread-self")) ?? ""
+        let middle: String = "/proc/\(thread)/ns/net"
+        // Without the second option, a connection whose first SYN is lost would do without ECN.
+        let ecn: String = "set_option ipv4/tcp_ecn 1; set_option ipv4/tcp_ecn_fallback 0"
         let script: String = """
             set_option() { { echo "$2" >/proc/sys/net/$1; } 2>/dev/null; }
             set_option ipv4/ping_group_range '0 0' || true
             set_option ipv4/ip_unprivileged_port_start 0 || true
             ip link add name eth0 index 2 address \(own.ethernet) type veth \
-            peer name port\(interface) index \(interface) netns \(getpid())
+            peer name port\(interface) index \(interface) netns \(middle)
+            \(usesECN ? ecn : "")
             has_ipv6=false
             if set_option ipv6/conf/eth0/addr_gen_mode 1 && set_option ipv6/conf/eth0/disable_ipv6 0
             then has_ipv6=true; fi
-            nsenter --net=/proc/\(getpid())/ns/net ip link set port\(interface) up
+            nsenter --net=\(middle) ip link set port\(interface) up
             ip -batch - <<END
             link set lo up
             link set eth0 up
@@ -51,6 +70,7 @@ struct HostNetwork {
             address add \(own.ipv6)/64 dev eth0 nodad
             \(neighbors(\.ipv6))
             END
+            \(rest)
             """
         if let error = try runScript(script, under: ["nsenter", "--net=\(path)"]) {
             throw Failure("lab", "cannot connect a host: \(error)")

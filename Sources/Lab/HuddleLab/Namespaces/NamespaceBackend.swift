@@ -7,22 +7,6 @@ import Synchronization
 
 /// Runs each node as a host of its own, all of whose IP traffic crosses a ``PacketSwitch``.
 final class NamespaceBackend: RealBackend {
-    /// A kill leaves the host's kernel running, which resets connections; a power cut does not.
-    private struct Handle: AgentHandle {
-        let agent: AgentChannel
-        let node: Int
-        let links: SwitchHandle
-
-        func send(_ command: AgentCommand) { agent.send(command) }
-
-        func kill() async { await agent.kill() }
-
-        func cutPower() async {
-            await links.powerOff(node)
-            agent.cutPower()
-        }
-    }
-
     /// The agent is the first process of its PID namespace, so the kernel ends all others with it.
     private static let isolation: [String] = [
         "unshare", "--uts", "--ipc", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc",
@@ -52,7 +36,7 @@ final class NamespaceBackend: RealBackend {
     func startSwitch(
         for plans: [AgentPlan],
         output: @escaping @Sendable (Record) -> Void
-    ) throws(Failure) -> SwitchHandle? {
+    ) async throws(Failure) -> SwitchHandle? {
         try Self.checkSupport()
         let handle: SwitchHandle = try SwitchHandle(plans, output: output)
         links.withLock { $0 = handle }
@@ -63,6 +47,15 @@ final class NamespaceBackend: RealBackend {
         _ plan: AgentPlan,
         output: @escaping @Sendable (Record) -> Void
     ) async throws(Failure) -> any AgentHandle {
+        try await startHost(plan, as: AgentRequest.Role.node, output: output)
+    }
+
+    /// Gives a host power, unless it has that, and starts its agent.
+    func startHost(
+        _ plan: AgentPlan,
+        as role: (AgentPlan) -> AgentRequest.Role,
+        output: @escaping @Sendable (Record) -> Void
+    ) async throws(Failure) -> NamespaceHost {
         guard let links = links.withLock({ $0 }) else {
             preconditionFailure("the runner starts the switch before any node")
         }
@@ -86,15 +79,15 @@ final class NamespaceBackend: RealBackend {
         let agent: AgentChannel = try AgentChannel(
             try await links.powerOn(plan.index) + Self.isolation
                 + ["sh", "-ec", Self.setup, "sh"] + settings + [executable, "lab", "agent"],
-            role: .node(plan),
+            role: role(plan),
             nodes: plan.index...plan.index,
             output: output
         )
-        return Handle(agent: agent, node: plan.index, links: links)
+        return NamespaceHost(channel: agent, plan: plan, links: links)
     }
 
     /// The lab is root in its user namespace, but some servers refuse to run as root.
-    private static var commandPrefix: [String] {
+    static var commandPrefix: [String] {
         geteuid() == 0
             ? [] : ["unshare", "--map-user=\(geteuid())", "--map-group=\(getegid())", "--"]
     }
@@ -108,7 +101,7 @@ final class NamespaceBackend: RealBackend {
     }
 
     /// Tries once what every run needs, so that a machine that forbids it gets one clear error.
-    private static func checkSupport() throws(Failure) {
+    static func checkSupport() throws(Failure) {
         guard !isSupported.load(ordering: .relaxed) else { return }
         let search: String = """
             for tool in unshare nsenter ip mount hostname; do

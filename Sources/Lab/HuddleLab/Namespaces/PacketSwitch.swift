@@ -1,4 +1,5 @@
 import HuddleConsole
+import MeshFaults
 import MeshNet
 import MeshWire
 import Synchronization
@@ -8,10 +9,14 @@ final class PacketSwitch: Sendable {
     private struct State: ~Copyable {
         var ring: FrameRing
         var ports: [SwitchPort]
+        /// A frame passes those that carry it in this order, and then its port.
+        var queues: [SharedQueue]
         /// The interface that leads to each host; `nil` while the host has no power.
         var interfaces: [Int32?]
         var captures: [Record] = []
         var missedCaptures: Int = 0
+        /// Whether Huddle's own packets bypass the links.
+        var isRoomExempt: Bool = false
     }
 
     /// The captured frames that may wait to be written, which is about 100 MB.
@@ -24,8 +29,15 @@ final class PacketSwitch: Sendable {
     init(_ plans: [AgentPlan]) throws(SystemError) {
         let ring: FrameRing = try FrameRing()
         let descriptor: Int32 = ring.descriptor
+        let traces: TraceLibrary = TraceLibrary(plans[0].traces)
+        let queues: [SharedQueue] = plans[0].bottlenecks.map { SharedQueue($0, traces: traces) }
         state = Mutex(
-            State(ring: ring, ports: plans.map(SwitchPort.init), interfaces: plans.map { _ in nil })
+            State(
+                ring: ring,
+                ports: plans.map(SwitchPort.init),
+                queues: queues,
+                interfaces: plans.map { _ in nil }
+            )
         )
         onThread { [self] in
             while true {
@@ -43,6 +55,15 @@ final class PacketSwitch: Sendable {
         state.withLock { state in
             _ = state.ring.takeDrops()
             for index in state.ports.indices { state.ports[index].start(at: origin) }
+            for index in state.queues.indices { state.queues[index].start(at: origin) }
+        }
+    }
+
+    func exemptRoom(_ isExempt: Bool) { state.withLock { $0.isRoomExempt = isExempt } }
+
+    func impair(_ pairs: [NodePair], with conditions: LinkConditions) {
+        state.withLock { state in
+            for pair in pairs { state.ports[pair.to].impair(from: pair.from, with: conditions) }
         }
     }
 
@@ -62,6 +83,9 @@ final class PacketSwitch: Sendable {
             var records: [Record] = [Record(node: 0, time: 0, event: loss)]
             for index in state.ports.indices { records += state.ports[index].finish() }
             return records
+                + state.queues.enumerated().map {
+                    Record(node: 0, time: 0, event: .queue(bottleneck: $0, $1.log))
+                }
         }
     }
 
@@ -75,6 +99,12 @@ final class PacketSwitch: Sendable {
         let now: Instant = SystemClock.now()
         // Nothing wakes this thread when the run starts.
         var deadline: Instant = now + .milliseconds(50)
+        for index in state.queues.indices {
+            while let (bytes, pair, time) = state.queues[index].popDue(now: now) {
+                carry(bytes, over: pair, from: index + 1, at: time, &state)
+            }
+            deadline = min(deadline, state.queues[index].deadline ?? deadline)
+        }
         for node in state.ports.indices {
             // Unread frames arrived under the earlier conditions.
             if count < batch { state.ports[node].advance(to: now) }
@@ -90,19 +120,39 @@ final class PacketSwitch: Sendable {
         else { return }
         for node in frame.receiver.map({ $0..<$0 + 1 }) ?? state.ports.indices where node != sender
         {
-            let (passes, capture) = state.ports[node].submit(
-                raw.bytes,
-                frame,
-                from: sender,
-                at: raw.arrival
-            )
-            if passes { send(raw.bytes, to: node, &state) }
-            guard let capture else { continue }
-            if state.captures.count < captureLimit {
-                state.captures.append(Record(node: node, time: -1, event: .frame(capture)))
+            if frame.origin == .huddle, state.isRoomExempt {
+                send(raw.bytes, to: node, &state)
             } else {
-                state.missedCaptures += 1
+                carry(
+                    raw.bytes,
+                    over: NodePair(from: sender, to: node),
+                    from: 0,
+                    at: raw.arrival,
+                    &state
+                )
             }
+        }
+    }
+
+    /// Gives a frame to the next queue on its way, beginning with the one at `first`, or else to its port.
+    private static func carry(
+        _ bytes: [UInt8],
+        over pair: NodePair,
+        from first: Int,
+        at time: Instant,
+        _ state: inout State
+    ) {
+        for index in first..<state.queues.count where state.queues[index].carries(pair) {
+            guard state.queues[index].submit(bytes, of: pair, at: time) else { return }
+        }
+        guard let frame = EthernetFrame(bytes, nodeCount: state.ports.count) else { return }
+        let (passes, capture) = state.ports[pair.to].submit(bytes, frame, from: pair.from, at: time)
+        if passes { send(bytes, to: pair.to, &state) }
+        guard let capture else { return }
+        if state.captures.count < captureLimit {
+            state.captures.append(Record(node: pair.to, time: -1, event: .frame(capture)))
+        } else {
+            state.missedCaptures += 1
         }
     }
 

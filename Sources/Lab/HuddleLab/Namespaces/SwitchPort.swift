@@ -4,9 +4,6 @@ import MeshWire
 
 /// The links from all other hosts to one host, without any I/O.
 struct SwitchPort: Sendable {
-    /// Conditions count a datagram's payload, and add 28 bytes for its IP and UDP headers where they matter.
-    private static let headerBytes: Int = EthernetFrame.headerBytes + 28
-
     private let node: Int
     private let capturesPackets: Bool
     private var emulator: NetworkEmulator
@@ -20,7 +17,10 @@ struct SwitchPort: Sendable {
     init(_ plan: AgentPlan) {
         node = plan.index
         capturesPackets = plan.capturesPackets
-        emulator = NetworkEmulator(FaultRules(seed: plan.faultSeed), headerBytes: Self.headerBytes)
+        emulator = NetworkEmulator(
+            FaultRules(seed: plan.faultSeed),
+            headerBytes: EthernetFrame.overheadBytes
+        )
         links = IncomingLinks(plan)
         changes = links.changes[...]
         links.install(
@@ -53,11 +53,12 @@ struct SwitchPort: Sendable {
         advance(to: arrival)
         latest = max(latest, arrival)
         let effects: UInt64 = links.effects(from: sender, in: emulator.rules)
-        let deliveries: [Delivery]? = emulator.submit(
-            bytes.raw,
-            on: NetworkEmulator.Route(.incoming, address: Self.address(of: sender)),
-            now: latest
+        var route: NetworkEmulator.Route = NetworkEmulator.Route(
+            .incoming,
+            address: Self.address(of: sender)
         )
+        route.ecn = EthernetFrame.ecn(of: bytes)
+        let deliveries: [Delivery]? = emulator.submit(bytes.raw, on: route, now: latest)
         if frame.origin == .program, arrival >= origin ?? .distantFuture {
             let isAffected: Bool = links.effects(from: sender, in: emulator.rules) > effects
             links.countProgramPacket(from: sender, isAffected: isAffected)
@@ -76,7 +77,16 @@ struct SwitchPort: Sendable {
         return (passes, capture)
     }
 
-    mutating func popDue(now: Instant) -> [UInt8]? { emulator.popDue(now: now)?.bytes }
+    mutating func popDue(now: Instant) -> [UInt8]? {
+        emulator.popDue(now: now).map(EthernetFrame.bytes)
+    }
+
+    /// Replaces the conditions of the link from a sender; the reports of the run no longer count that link.
+    mutating func impair(from sender: Int, with conditions: LinkConditions) {
+        emulator.rules.add(
+            FaultRule(conditions, peer: .address(Self.address(of: sender)), direction: .incoming)
+        )
+    }
 
     /// Drops the packets of exactly these senders, and returns what the earlier partitions have done.
     mutating func block(_ blockages: [Blockage]) -> [Record] {

@@ -3,6 +3,8 @@ import Glibc
 import Huddle
 import HuddleClient
 import HuddleConsole
+import HuddleControl
+import MeshFaults
 import MeshNet
 import MeshWire
 import Synchronization
@@ -18,6 +20,10 @@ enum SwitchProcess {
         case powerOff(Int)
         case start(origin: Int64)
         case block([Blockage], toward: Int)
+        case impair([NodePair], conditions: String, traces: [TraceFile])
+        case exemptRoom(Bool)
+        /// Is answered once all earlier commands have taken effect.
+        case flush
         case report
     }
 
@@ -25,8 +31,7 @@ enum SwitchProcess {
     private static let captureLock: Mutex<Void> = Mutex(())
 
     static func run(_ plans: [AgentPlan], input: LineReader) throws(Failure) {
-        // Otherwise the ports would send router solicitations to the hosts.
-        try? Data("1".utf8).write(to: URL(filePath: "/proc/sys/net/ipv6/conf/default/disable_ipv6"))
+        HostNetwork.silenceOwnPorts()
         let links: PacketSwitch
         do {
             links = try PacketSwitch(plans)
@@ -50,7 +55,12 @@ enum SwitchProcess {
                 lastInterface += 1
                 let host: HostNetwork =
                     if let known = hosts[node] { known } else {
-                        try HostNetwork(node: node, of: plans.count, interface: lastInterface)
+                        try HostNetwork(
+                            node: node,
+                            of: plans.count,
+                            interface: lastInterface,
+                            usesECN: plans[node].usesECN
+                        )
                     }
                 hosts[node] = host
                 links.connect(node, to: host.interface)
@@ -62,6 +72,16 @@ enum SwitchProcess {
             case .start(let origin): links.start(at: Instant(nanoseconds: origin))
             case .block(let blockages, let node):
                 links.block(blockages, toward: node).forEach(AgentProcess.emit)
+            case .impair(let pairs, let text, let traces):
+                links.impair(
+                    pairs,
+                    with: (try? TraceLibrary(traces).parse(text))?.conditions ?? LinkConditions()
+                )
+                answer("")
+            case .exemptRoom(let isExempt):
+                links.exemptRoom(isExempt)
+                answer("")
+            case .flush: answer("")
             case .report:
                 links.finish().forEach(AgentProcess.emit)
                 sendCaptures(of: links)
@@ -111,6 +131,22 @@ struct SwitchHandle: Sendable {
     func block(_ blockages: [Blockage], toward node: Int) {
         channel.write(SwitchProcess.Command.block(blockages, toward: node))
     }
+
+    func impair(
+        _ pairs: [NodePair],
+        _ conditions: String,
+        traces: [TraceFile]
+    ) async throws(Failure) {
+        _ = try await ask(.impair(pairs, conditions: conditions, traces: traces))
+    }
+
+    /// Lets Huddle's own packets bypass the links, or ends that.
+    func exemptRoom(_ isExempt: Bool) async throws(Failure) {
+        _ = try await ask(.exemptRoom(isExempt))
+    }
+
+    /// Waits until the links are as they were told to be.
+    func flush() async throws(Failure) { _ = try await ask(.flush) }
 
     /// Waits until the switch has reported what its links have done.
     func report() async throws(Failure) { _ = try await ask(.report) }

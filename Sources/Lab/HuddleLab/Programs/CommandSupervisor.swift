@@ -19,6 +19,8 @@ enum CommandSupervisor {
 
     enum Report: Codable {
         case exited(id: Int32, status: Int32, isMain: Bool)
+        /// An order has been carried out.
+        case obeyed
         /// No process is left.
         case finished
     }
@@ -67,9 +69,10 @@ enum CommandSupervisor {
         case .resume?: supervisor.resume()
         case .terminate?:
             // Paused processes cannot fork a child that the signal would miss.
-            supervisor.pause()
+            supervisor.pauseSingleThreaded()
             supervisor.terminate()
-        case nil: supervisor.kill(after: .zero)
+        case nil: return supervisor.kill(after: .zero)
         }
+        writeLine(Report.obeyed, to: reports)
     }
 }

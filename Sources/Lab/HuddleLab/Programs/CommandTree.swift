@@ -2,9 +2,10 @@ import Glibc
 import Huddle
 import HuddleConsole
 import MeshNet
+import MeshWire
 
 /// A user's command with all its descendants, which a ``CommandSupervisor`` runs.
-struct CommandTree {
+struct CommandTree: Sendable {
     /// How long the command's process group may outlive a command that ends by itself.
     static let settlingTime: Duration = .milliseconds(500)
     static let leftoverWork: String =
@@ -14,6 +15,10 @@ struct CommandTree {
     private(set) var isOver: Bool = false
     /// Whether the supervisor has seen the last process end, and was not killed before that.
     private(set) var isComplete: Bool = false
+    /// Whether the lab's SIGTERM has killed the command, instead of letting it end with a status of its own.
+    private(set) var wasCutShort: Bool = false
+    /// The orders that the supervisor has yet to carry out.
+    private(set) var openOrders: Int = 0
     private let supervisor: ChildProcess
     private var reports: LineReader
     /// `nil` once the command has been killed.
@@ -57,13 +62,43 @@ struct CommandTree {
     /// A daemon has left that group, and may run on.
     var hasLeftoverWork: Bool { orphanedGroup.map { Glibc.kill(-$0, 0) == 0 } ?? false }
 
+    /// Runs a command, and returns the start of its output; `nil` if it fails or takes too long.
+    static func output(
+        of command: [String],
+        in folder: String,
+        environment: [String],
+        within limit: Duration
+    ) throws(Failure) -> String? {
+        let deadline: Instant = SystemClock.now() + limit
+        let pipe: (reading: Int32, writing: Int32) = try makePipe()
+        defer { for end in [pipe.reading, pipe.writing] { close(end) } }
+        var tree: CommandTree = try CommandTree(
+            command,
+            in: folder,
+            environment: environment,
+            output: .descriptor(pipe.writing),
+            errors: .nothing
+        )
+        var hasSucceeded: Bool = false
+        while !tree.isOver {
+            _ = waitReadable([tree.descriptor], within: .milliseconds(50))
+            let hadExited: Bool = tree.hasMainExited
+            if tree.takeFailures().isEmpty, !hadExited, tree.hasMainExited { hasSucceeded = true }
+            if tree.hasMainExited || SystemClock.now() > deadline { tree.kill() }
+        }
+        guard hasSucceeded, waitReadable([pipe.reading], within: .zero)[0] else { return nil }
+        return readSome(pipe.reading, limit: 256).map { String(decoding: $0, as: UTF8.self) }
+    }
+
     static func describe(_ status: Int32) -> String {
         "exit status \(status)" + (status > 128 ? " (signal \(status - 128))" : "")
     }
 
     mutating func send(_ order: CommandSupervisor.Order) {
         if order == .terminate { isTerminated = true }
-        if let orders { writeLine(order, to: orders) }
+        guard let orders else { return }
+        writeLine(order, to: orders)
+        openOrders += 1
     }
 
     mutating func kill() {
@@ -76,9 +111,13 @@ struct CommandTree {
         while !isOver, reports.isReady {
             switch reports.next(CommandSupervisor.Report.self) {
             case .exited(let id, let status, let isMain)?:
-                if isMain { orphanedGroup = id }
+                if isMain {
+                    orphanedGroup = id
+                    wasCutShort = isTerminated && status == Signals.exitCode(SIGTERM)
+                }
                 guard isFailure(status, isMain: isMain) else { continue }
                 failures.append(Self.describe(status) + (isMain ? "" : " of a background process"))
+            case .obeyed?: openOrders -= 1
             case .finished?: isComplete = true
             case nil:
                 isOver = true

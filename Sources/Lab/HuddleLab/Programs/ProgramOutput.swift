@@ -2,6 +2,7 @@ import Foundation
 import Huddle
 import HuddleConsole
 import MeshNet
+import MeshWire
 
 /// Reads a program's standard output and error, passes them on, and reports the JSON lines in the former.
 struct ProgramOutput {
@@ -31,6 +32,10 @@ struct ProgramOutput {
     private let incarnation: Int
     private let isHistoryChecked: Bool
     private let emit: @Sendable (Record.Event) -> Void
+    /// Returns the time of the run at an instant.
+    private let runTime: @Sendable (Instant) -> Double
+    /// When standard output was last seen empty; all that is read later was printed after that.
+    private var quietAt: Instant
     private var tail: [[UInt8]] = []
     private var (forwardedBytes, sampleCount): (Int, Int) = (0, 0)
     private var history: (lines: Int, bytes: Int) = (0, 0)
@@ -43,12 +48,16 @@ struct ProgramOutput {
         program: Int,
         of plan: AgentPlan,
         readsJSON: Bool,
+        launch: Instant,
+        runTime: @escaping @Sendable (Instant) -> Double,
         emit: @escaping @Sendable (Record.Event) -> Void
     ) {
         streams = descriptors.map { Stream(descriptor: $0, isStandardOutput: $0 == descriptors[0]) }
         self.readsJSON = readsJSON
         (number, incarnation, isHistoryChecked) = (program, plan.incarnation, plan.isHistoryChecked)
         self.emit = emit
+        self.runTime = runTime
+        quietAt = launch
     }
 
     /// The streams that some process can still write to.
@@ -66,14 +75,23 @@ struct ProgramOutput {
     @discardableResult
     mutating func read() -> Bool {
         let watched: [Int32] = streams.map { $0.isOpen ? $0.descriptor : -1 }
-        let ready: [Bool] = waitReadable(watched, within: .zero)
+        let ready: [Bool] = look(at: watched)
         for index in streams.indices.reversed() where ready[index] {
             let bytes: [UInt8] = readSome(streams[index].descriptor, limit: 64 << 10) ?? []
             streams[index].input.append(bytes)
             streams[index].isOpen = !bytes.isEmpty
             takeLines(of: index, takesRest: false)
         }
+        if ready[0] { _ = look(at: [watched[0]]) }
         return ready.contains(true)
+    }
+
+    /// Returns which descriptors have something to read; the first is standard output.
+    private mutating func look(at descriptors: [Int32]) -> [Bool] {
+        let now: Instant = SystemClock.now()
+        let ready: [Bool] = waitReadable(descriptors, within: .zero)
+        if !ready[0] { quietAt = now }
+        return ready
     }
 
     /// Reads what has been written until now; a process that goes on writing cannot prolong that.
@@ -148,7 +166,7 @@ struct ProgramOutput {
                 )
             }
             metrics.insert(metric)
-            emit(.sample(metric: metric, value: value))
+            emit(.sample(metric: metric, value: value, program: number))
         case .brokenJSON(let text):
             guard isHistoryChecked else { return }
             refuse("invalid JSON line \(text.prefix(100)); print other text on standard error")
@@ -162,7 +180,7 @@ struct ProgramOutput {
     private mutating func addToHistory(_ text: String) {
         history = (history.lines + 1, history.bytes + text.utf8.count)
         if history.lines <= Self.historyLimit.lines, history.bytes <= Self.historyLimit.bytes {
-            emit(.printed(text, incarnation: incarnation))
+            emit(.printed(text, program: number, incarnation: incarnation, since: runTime(quietAt)))
         } else {
             omit(
                 "more than \(Self.historyLimit.lines) lines or \(Self.historyLimit.bytes >> 20) MiB of JSON"

@@ -14,6 +14,18 @@ final class ProgramProcess: Sendable {
         case probe
     }
 
+    /// What all commands of one program on one node share.
+    struct Setting: Sendable {
+        let program: Program
+        let number: Int
+        let plan: AgentPlan
+        let environment: [String]
+        let disk: HostDisk
+        /// Returns the time of the run at an instant.
+        let runTime: @Sendable (Instant) -> Double
+        let emit: @Sendable (Record.Event) -> Void
+    }
+
     private struct State {
         var tree: CommandTree
         var output: ProgramOutput
@@ -24,8 +36,10 @@ final class ProgramProcess: Sendable {
         var isKilled: Bool = false
         var isReady: Bool = false
         var hasFailed: Bool = false
+        var hasGivenUp: Bool = false
     }
 
+    static let serverEnded: String = "the server has ended"
     /// A command that fails within this time, and has printed no JSON, has not got going.
     private static let startupTime: Duration = .seconds(5)
 
@@ -34,19 +48,28 @@ final class ProgramProcess: Sendable {
     private let program: Program
     private let launch: Instant = SystemClock.now()
     private let emit: @Sendable (Record.Event) -> Void
+    private let disk: HostDisk
+    private let earlierDiskErrors: Int
     private let state: Mutex<State>
 
     /// Whether it has ended, and all its output and its outcome are reported.
     var isFinished: Bool { state.withLock(\.tree.isOver) }
 
+    /// Whether it has yet to be paused or resumed.
+    var hasOpenOrders: Bool { state.withLock { !$0.tree.isOver && $0.tree.openOrders > 0 } }
+
+    /// `onGiveUp` is called on the command's thread if it is a server that has ended after a disk error.
     init(
         _ role: Role,
-        of program: Program,
-        number: Int,
-        plan: AgentPlan,
-        environment: [String],
-        emit: @escaping @Sendable (Record.Event) -> Void
+        in setting: Setting,
+        onGiveUp: @escaping @Sendable () -> Void
     ) throws(Failure) {
+        let plan: AgentPlan = setting.plan
+        program = setting.program
+        number = setting.number
+        emit = setting.emit
+        disk = setting.disk
+        earlierDiskErrors = setting.disk.failureCount
         // Most languages flush each line to a terminal, but hold kilobytes back from a pipe.
         let output: (reading: Int32, writing: Int32)
         do {
@@ -56,32 +79,37 @@ final class ProgramProcess: Sendable {
         }
         let errors: (reading: Int32, writing: Int32) = try makePipe()
         defer { for end in [output.writing, errors.writing] { close(end) } }
-        let tree: CommandTree = try CommandTree(
-            (plan.host?.commandPrefix ?? [])
-                + (role == .probe ? program.probeLoop : program.command),
-            in: plan.workingFolder,
-            environment: environment,
-            output: .descriptor(output.writing),
-            errors: .descriptor(errors.writing)
-        )
+        let start: @Sendable () throws(Failure) -> CommandTree = { () throws(Failure) in
+            try CommandTree(
+                (plan.host?.commandPrefix ?? [])
+                    + (role == .probe ? setting.program.probeLoop : setting.program.command),
+                in: plan.workingFolder,
+                environment: setting.environment,
+                output: .descriptor(output.writing),
+                errors: .descriptor(errors.writing)
+            )
+        }
+        let tree: CommandTree = try plan.watchesDisk ? setting.disk.launch(start) : start()
         let lines: ProgramOutput = ProgramOutput(
             [output.reading, errors.reading],
-            program: number,
+            program: setting.number,
             of: plan,
             readsJSON: role == .program,
-            emit: emit
+            launch: launch,
+            runTime: setting.runTime,
+            emit: setting.emit
         )
         self.role = role
-        self.number = number
-        self.program = program
-        self.emit = emit
         state = Mutex(State(tree: tree, output: lines))
         if role != .probe { emit(.launched(program: number)) }
+        // A line's time is known only to within this interval.
+        let interval: Duration = .milliseconds(role == .program && plan.timesLines ? 5 : 50)
         onThread { [self] in
             while let descriptors = state.withLock({ poll(&$0) }) {
-                _ = waitReadable(descriptors, within: .milliseconds(50))
+                _ = waitReadable(descriptors, within: interval)
             }
             for end in [output.reading, errors.reading] { close(end) }
+            if state.withLock({ $0.hasGivenUp }) { onGiveUp() }
         }
     }
 
@@ -171,11 +199,12 @@ final class ProgramProcess: Sendable {
         switch role {
         case _ where state.isKilled || state.isTerminated: break
         case .probe: if !state.hasFailed { becomeReady(&state) }
-        case .server: fail("the server has ended", isAtStart: isStarting(state), &state)
+        case .server: fail(Self.serverEnded, isAtStart: isStarting(state), &state)
         case .program:
             guard program.saysReady, !state.isReady else { break }
             fail(#"it ended without printing {"ready": true}"#, isAtStart: true, &state)
         }
+        if state.tree.wasCutShort { emit(.programCutShort(number)) }
         if role != .probe { emit(.programEnded(number)) }
     }
 
@@ -187,6 +216,12 @@ final class ProgramProcess: Sendable {
     /// Reports the first failure at once, so that it counts whatever happens to the node later.
     private func fail(_ reason: String, isAtStart: Bool = false, _ state: inout State) {
         guard !exchange(&state.hasFailed, with: true) else { return }
+        // To stop is the right answer to a disk that cannot be trusted.
+        guard role != .server || disk.failureCount == earlierDiskErrors else {
+            state.hasGivenUp = true
+            state.tree.kill()
+            return emit(.serverGaveUp(program: number))
+        }
         let failure: ProgramFailure = ProgramFailure(
             reason: reason,
             lastLines: state.output.lastLines,

@@ -1,3 +1,4 @@
+import Foundation
 import Glibc
 import Huddle
 import HuddleClient
@@ -13,6 +14,10 @@ final class ProgramSet: Sendable {
         var isKilled: Bool = false
     }
 
+    /// The time that a `leader` command may take.
+    private static let questionTime: Duration = .seconds(2)
+
+    let disk: HostDisk = HostDisk()
     private let state: Mutex<State> = Mutex(State())
     private let origin: Mutex<Instant?> = Mutex(nil)
 
@@ -24,15 +29,41 @@ final class ProgramSet: Sendable {
     /// Sets the start of the run; what the programs do before it has the time zero.
     func setOrigin(_ time: Instant) { origin.withLock { $0 = time } }
 
+    /// Begins to follow the programs' writes, if the plan asks for that.
+    func attachDisk(for plan: AgentPlan, output: @escaping @Sendable (Record) -> Void) {
+        if plan.watchesDisk, let home = plan.home {
+            disk.attach(to: home, emit: emitter(for: plan, output))
+        }
+    }
+
+    private func runTime(at instant: Instant) -> Double {
+        max(origin.withLock { $0.map { instant - $0 } } ?? .zero, .zero).milliseconds / 1000
+    }
+
+    private func emitter(
+        for plan: AgentPlan,
+        _ output: @escaping @Sendable (Record) -> Void
+    ) -> @Sendable (Record.Event) -> Void {
+        { [self, node = plan.index] in
+            output(Record(node: node, time: runTime(at: SystemClock.now()), event: $0))
+        }
+    }
+
     /// Starts a program or a server, unless it has been started before.
     func start(_ number: Int, of plan: AgentPlan, output: @escaping @Sendable (Record) -> Void) {
         guard let program = plan.programs[number], let home = plan.home else { return }
-        let emit: @Sendable (Record.Event) -> Void = { [self, node = plan.index] event in
-            let elapsed: Duration = origin.withLock { $0.map { SystemClock.now() - $0 } } ?? .zero
-            output(Record(node: node, time: max(elapsed.milliseconds / 1000, 0), event: event))
-        }
-        let folder: String = "\(home)/\(FolderKeeper.dataPrefix)\(number)"
-        makeDirectories(folder)
+        let emit: @Sendable (Record.Event) -> Void = emitter(for: plan, output)
+        let setting: ProgramProcess.Setting = ProgramProcess.Setting(
+            program: program,
+            number: number,
+            plan: plan,
+            environment: childEnvironment(
+                setting: Self.variables(of: plan, home: home, program: number)
+            ),
+            disk: disk,
+            runTime: { [self] in runTime(at: $0) },
+            emit: emit
+        )
         let roles: [ProgramProcess.Role] =
             !program.isServer ? [.program] : program.probe == nil ? [.server] : [.server, .probe]
         state.withLock { state in
@@ -41,14 +72,9 @@ final class ProgramSet: Sendable {
             }
             do throws(Failure) {
                 for role in roles {
-                    let process: ProgramProcess = try ProgramProcess(
-                        role,
-                        of: program,
-                        number: number,
-                        plan: plan,
-                        environment: Self.variables(of: plan, home: home, data: folder),
-                        emit: emit
-                    )
+                    let process: ProgramProcess = try ProgramProcess(role, in: setting) { [self] in
+                        restart(number, of: plan, output: output)
+                    }
                     state.processes.append(process)
                 }
             } catch {
@@ -57,12 +83,61 @@ final class ProgramSet: Sendable {
         }
     }
 
+    /// Runs a short command beside the programs, and passes on the first line that it prints if it succeeds.
+    func ask(_ command: [String], of plan: AgentPlan, answer: @escaping @Sendable (String) -> Void)
+    {
+        let variables: [String: String?] = Self.variables(
+            of: plan,
+            home: plan.home ?? "",
+            program: plan.programs.keys.min() ?? 0
+        )
+        onThread {
+            let output: String? = try? CommandTree.output(
+                of: (plan.host?.commandPrefix ?? []) + command,
+                in: plan.workingFolder,
+                environment: childEnvironment(setting: variables),
+                within: Self.questionTime
+            )
+            answer(
+                output?.split(whereSeparator: \.isNewline).first?.trimmingCharacters(
+                    in: .whitespaces
+                ) ?? ""
+            )
+        }
+    }
+
+    /// Starts a server again once its disk works.
+    private func restart(
+        _ number: Int,
+        of plan: AgentPlan,
+        output: @escaping @Sendable (Record) -> Void
+    ) {
+        while disk.hasFaults { usleep(10_000) }
+        state.withLock { state in
+            for process in state.processes where process.number == number { process.kill() }
+            state.processes.removeAll { $0.number == number }
+        }
+        start(number, of: plan, output: output)
+    }
+
     func terminate(_ number: Int) {
         state.withLock { $0.processes.first { $0.number == number }?.terminate() }
     }
 
     func setPaused(_ isPaused: Bool) {
         state.withLock { for process in $0.processes { process.setPaused(isPaused) } }
+    }
+
+    func waitUntilObeyed() {
+        while state.withLock({ $0.processes.contains(where: \.hasOpenOrders) }) { usleep(1000) }
+    }
+
+    /// Kills every process of the host; after a power cut, its disk then loses what was not synced.
+    func end(losingWrites: Bool) {
+        kill()
+        // A program whose supervisor was killed is this process's child now.
+        Supervisor.killDescendants()
+        if losingWrites { disk.cutPower() } else { disk.detach() }
     }
 
     /// Kills all, and waits until their last output is reported.
@@ -75,7 +150,10 @@ final class ProgramSet: Sendable {
         while !processes.allSatisfy(\.isFinished) { usleep(1000) }
     }
 
-    private static func variables(of plan: AgentPlan, home: String, data: String) -> [String] {
+    /// Creates a program's folder, and returns the variables to set and to remove for it.
+    static func variables(of plan: AgentPlan, home: String, program: Int) -> [String: String?] {
+        let data: String = "\(home)/\(FolderKeeper.dataPrefix)\(program)"
+        makeDirectories(data)
         var own: [String: String?] = [
             "HUDDLE_SOCKET": Places(below: home).controlSocket,
             "HUDDLE_NODE": plan.name,
@@ -92,6 +170,6 @@ final class ProgramSet: Sendable {
         for name in ["http_proxy", "https_proxy", "all_proxy"] where plan.host != nil {
             for spelling in [name, name.uppercased()] { own.updateValue(nil, forKey: spelling) }
         }
-        return childEnvironment(setting: own)
+        return own
     }
 }

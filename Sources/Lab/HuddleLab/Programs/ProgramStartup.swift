@@ -6,13 +6,18 @@ import HuddleConsole
 struct ProgramStartup {
     static let timeLimit: Duration = .seconds(60)
 
-    private let experiment: Experiment
+    private let names: [String]
+    private let programs: [Int: Program]
     private let started: [(node: Int, number: Int)]
 
-    init(_ experiment: Experiment, servers: Bool) {
-        self.experiment = experiment
-        started = experiment.programs.enumerated().filter { $1.isServer == servers }
-            .flatMap { number, program in program.nodes.map { ($0, number) } }
+    init(of plans: [AgentPlan], servers: Bool) {
+        names = plans.first?.names ?? []
+        programs = plans.reduce(into: [:]) { $0.merge($1.programs) { $1 } }
+        started = plans.flatMap { plan in
+            plan.programs.filter { $1.isServer == servers }.keys.map {
+                (node: plan.index, number: $0)
+            }
+        }.sorted { ($0.number, $0.node) < ($1.number, $1.node) }
     }
 
     func isSettled(_ nodes: [Recorder.Status]) -> Bool {
@@ -37,7 +42,7 @@ struct ProgramStartup {
         }
         guard let (node, number) = unready(nodes) else { return }
         let wanted: String =
-            experiment.programs[number].isServer
+            programs[number]?.isServer == true
             ? "pass its 'ready' command" : #"print {"ready": true}"#
         let lines: [String] = String(decoding: nodes[node].lastOutput, as: UTF8.self)
             .split(separator: "\n").suffix(5).map(String.init)
@@ -57,18 +62,18 @@ struct ProgramStartup {
     }
 
     private func subject(_ node: Int, _ number: Int) -> String {
-        "'\(experiment.programs[number].text.prefix(60))' on \(experiment.nodes.all[node])"
+        "'\(programs[number]?.text.prefix(60) ?? "")' on \(names[node])"
     }
 
     private func failedServer(_ nodes: [Recorder.Status]) -> (node: Int, number: Int)? {
         started.first {
-            experiment.programs[$1].isServer && nodes[$0].programFailures[$1] != nil
+            programs[$1]?.isServer == true && nodes[$0].programFailures[$1] != nil
         }
     }
 
     private func unready(_ nodes: [Recorder.Status]) -> (node: Int, number: Int)? {
         started.first {
-            experiment.programs[$1].saysReady && !nodes[$0].settledPrograms.contains($1)
+            programs[$1]?.saysReady == true && !nodes[$0].settledPrograms.contains($1)
         }
     }
 }

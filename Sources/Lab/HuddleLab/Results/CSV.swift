@@ -6,7 +6,8 @@ enum CSV {
     static func samples(_ result: ExperimentResult) -> String {
         let names: [String] = result.experiment.nodes.all.map(cell)
         let keys: [String] = result.experiment.cells[0].parameters.map(\.key)
-        var text: String = "t_s,run,seed,from,to,metric,value\(keys.map { "," + $0 }.joined())\r\n"
+        var text: String =
+            "t_s,run,seed,from,to,metric,value\(keys.map { "," + $0 }.joined()),flow\r\n"
         for run in result.runs {
             let prefix: String = "\(cell(run.result.label)),\(run.result.seed)"
             let suffix: String = run.result.parameters.prefix(keys.count).map {
@@ -17,7 +18,7 @@ enum CSV {
                     "\(sample.from.map { names[$0] } ?? ""),\(sample.to.map { names[$0] } ?? "")"
                 let metric: String = sample.metric + (sample.isUnfinished ? ".unfinished" : "")
                 text +=
-                    "\(decimals(sample.time, 6)),\(prefix),\(ends),\(metric),\(number(sample.value, of: metric))\(suffix)\r\n"
+                    "\(decimals(sample.time, 6)),\(prefix),\(ends),\(metric),\(number(sample.value, of: metric))\(suffix),\(sample.flow ?? "")\r\n"
             }
         }
         return text
@@ -33,7 +34,9 @@ enum CSV {
                     estimate.margin.map {
                         [estimate.mean - $0, estimate.mean + $0].map { number($0, of: key) }
                     } ?? ["", ""]
-                let values: [String] = [key, "\(estimate.count)", number(estimate.mean, of: key)]
+                let values: [String] = [
+                    cell(key), "\(estimate.count)", number(estimate.mean, of: key),
+                ]
                 rows.append(summary.parameters.map { cell($0.value) } + values + limits)
             }
         }

@@ -9,6 +9,7 @@ import HuddleConsole
 ///   due. In flight means at most 1 s longer than the slowest that succeeded.
 /// - A lost fast message counts in `fast.loss`, and has no time.
 /// - `reliable.missing` has no observation if no reliable message arrives or goes missing.
+/// - A goodput must hold for each transfer.
 /// - The final `state` metrics have none if no write is acknowledged or no replica is left, and
 ///   `state.divergent` needs two replicas.
 struct Evidence {
@@ -33,7 +34,7 @@ struct Evidence {
             return
         }
         let metric: Metric = expectation.metric
-        let own: [Sample] = samples.filter { metric.matches($0) && expectation.hasNodes($0) }
+        let own: [Sample] = samples.filter { metric.matches($0) && expectation.selects($0) }
         guard metric.kind != .gauge else {
             readGauge(window.states(of: own), for: expectation)
             return
@@ -41,7 +42,7 @@ struct Evidence {
         let selected: [Sample] = own.filter(window.contains)
         func weight(of names: [String]) -> Int {
             samples.filter {
-                names.contains($0.metric) && expectation.hasNodes($0) && window.contains($0)
+                names.contains($0.metric) && expectation.selects($0) && window.contains($0)
             }
             .totalWeight
         }
@@ -66,6 +67,14 @@ struct Evidence {
         let high: Double?
         if statistic == .count {
             (low, high) = (Double(samples.count - unfinished), Double(samples.count))
+        } else if let statistic, expectation.metric.isGoodput {
+            // A mean over all transfers would hide one that starves.
+            let each: [Double] = Dictionary(grouping: samples) {
+                [$0.flow, "\($0.from ?? 0) \($0.to ?? 0)"]
+            }
+            .values.compactMap { statistic.value(ofSorted: $0.map(\.value).sorted()) }
+            low = each.min()
+            high = each.max()
         } else if let statistic {
             low = statistic.value(ofSorted: samples.map(\.value).sorted())
             high = statistic.value(ofSorted: samples.map(\.values.upperBound).sorted())
@@ -81,6 +90,8 @@ struct Evidence {
         text =
             (high.isFinite ? "" : "at least ")
             + Metric.text(low, of: "\(expectation.metric.name).\(statistic?.rawValue ?? "")")
+            + (expectation.metric.isGoodput && high > low
+                ? " to \(Metric.text(high, of: expectation.metric.name))" : "")
             + (unfinished > 0 ? ", \(unfinished) unfinished" : "")
     }
 
@@ -115,6 +126,8 @@ package struct Check: Codable, Sendable {
     var cause: String = ""
     /// Whether a command failed before it had done anything, which points to a mistake in the file.
     var isAtStart: Bool = false
+    /// The operations that a built-in checker has found to contradict each other.
+    var witness: [ClientOperation] = []
 
     private enum CodingKeys: CodingKey { case expectation, passed, observed, observations, output }
 }

@@ -58,15 +58,20 @@ struct Run: Sendable {
     /// The logs, captures and data in the run's folder.
     var files: [String] = []
 
-    init(_ records: [Record], of trial: Trial, lines: [History.Line] = [], check: Check? = nil) {
+    init(_ records: [Record], of trial: Trial, printed: History? = nil, check: Check? = nil) {
         let experiment: Experiment = trial.experiment
+        let lines: [History.Line] = printed?.lines ?? []
         let history: RoomHistory = RoomHistory(records, of: experiment)
         let programs: ProgramResults = ProgramResults(records, of: experiment, history: history)
         let traffic: ProgramTraffic = ProgramTraffic(records, of: experiment)
+        let queues: QueueSamples = QueueSamples(records, of: experiment)
+        let disks: DiskEvidence = DiskEvidence(records, of: experiment)
+        let model: ModelCheck = ModelCheck(printed, of: experiment, faults: history.orderedFaults)
+        let doubts: [String] = programs.doubts + disks.doubts + model.doubts
         usesHuddle = !traffic.isAllThatCounts
         let roomSamples: [Sample] = usesHuddle ? history.samples : []
         let samples: [Sample] =
-            (roomSamples + programs.samples
+            (roomSamples + programs.samples + queues.samples
             + MessageSamples(records, of: experiment, links: trial.links, history: history).samples
             + WriteSamples(records, of: experiment, history: history).samples)
             .sorted { $0.time < $1.time }
@@ -79,7 +84,7 @@ struct Run: Sendable {
         )
         let timing: Punctuality = Punctuality(records, of: experiment, links: trial.links)
         let checks: [Check] =
-            programs.checks + (check.map { [$0] } ?? [])
+            programs.checks + [check, model.check].compactMap(\.self)
             + experiment.expectations.map { expectation in
                 let evidence: Evidence = Evidence(
                     for: expectation,
@@ -91,10 +96,11 @@ struct Run: Sendable {
             }
         let failed: [Check] = checks.filter { !$0.passed }
         let problems: [String] = [
-            traffic.problems, audit.problems, history.problems, timing.problems,
-            experiment.timeline.omissions.map(\.message), failed.isEmpty ? programs.doubts : [],
+            traffic.problems, audit.problems, history.problems, timing.problems, queues.problems,
+            experiment.timeline.omissions.map(\.message), failed.isEmpty ? doubts : [],
         ].flatMap(\.self)
-        caveats = programs.warnings + traffic.warnings + (failed.isEmpty ? [] : programs.doubts)
+        caveats =
+            programs.warnings + traffic.warnings + disks.warnings + (failed.isEmpty ? [] : doubts)
         failures =
             traffic.isOverloaded
             ? [] : failed.map { FailureSignature($0, names: experiment.nodes.all) }
@@ -109,46 +115,12 @@ struct Run: Sendable {
             warnings: warnings.isEmpty ? nil : warnings,
             faults: trial.drawnFaults?.map(\.compactText),
             expectations: checks,
-            metrics: Self.summarize(samples, from: experiment.warmup),
+            metrics: RunFigures(samples, of: experiment).values,
             links: audit.links,
             blockedPackets: audit.blocked,
             blockedProgramPackets: traffic.blocked,
             congestionControl: traffic.congestionControl
         )
-    }
-
-    private static func summarize(_ samples: [Sample], from warmup: Double) -> [String: Double] {
-        let groups: [String: [Sample]] = Dictionary(grouping: samples, by: \.metric)
-        var figures: [String: Double] = [:]
-        let custom: [Metric] = groups.keys.filter { $0.hasPrefix("program.") }.compactMap(
-            Metric.named
-        )
-        for metric in Metric.all + custom {
-            let own: [Sample] = groups[metric.name, default: []].filter { $0.time >= warmup }
-            let values: [Double] = own.map(\.value).sorted()
-            let unfinished: Int = own.count(where: \.isUnfinished)
-            if unfinished > 0 { figures["\(metric.name).unfinished"] = Double(unfinished) }
-            switch metric.kind {
-            case .gauge: figures[metric.name] = groups[metric.name]?.last?.value
-            case .counter:
-                let family: String = metric.family
-                // The totals of the final state have a sample whenever replicas were read.
-                let isUnread: Bool =
-                    family == "state" && own.isEmpty && metric.name != "state.acked"
-                if !isUnread, groups.keys.contains(where: { $0.hasPrefix(family) }) {
-                    figures[metric.name] = values.reduce(0, +)
-                }
-            case .distribution(let usual?): figures[metric.name] = usual.value(ofSorted: values)
-            case .distribution(nil):
-                for statistic in [Statistic.p50, .p95, .p99, .p999, .max] {
-                    figures["\(metric.name).\(statistic)"] = statistic.value(ofSorted: values)
-                }
-            }
-        }
-        for (key, value) in figures where !key.hasPrefix("program.") {
-            figures[key] = (value * 1000).rounded() / 1000
-        }
-        return figures
     }
 }
 

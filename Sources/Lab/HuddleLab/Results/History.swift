@@ -33,10 +33,14 @@ struct History: Sendable {
         for record in records {
             let time: String = #"{"time":\#(decimals(record.time, 6)),"#
             switch record.event {
-            case .printed(let text, let incarnation):
+            case .printed(let text, let program, let incarnation, let since):
+                // Only a built-in checker needs these.
+                let origin: String =
+                    experiment.model == nil
+                    ? "" : #""since":\#(decimals(since, 6)),"program":\#(program),"#
                 lines.append(Line(time: record.time, node: record.node, text: text))
                 ndjson +=
-                    time
+                    time + origin
                     + #""node":\#(names[record.node]),"incarnation":\#(incarnation),"data":\#(text)}\#n"#
             case .began(let index), .ended(let index):
                 let fault: Fault = experiment.timeline.faults[index]

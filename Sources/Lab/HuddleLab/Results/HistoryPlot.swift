@@ -18,7 +18,8 @@ struct HistoryPlot {
             from: Plot.left,
             to: Plot.right
         )
-        let bottom: Double = top(of: named.count + experiment.nodeCount)
+        let witness: [ClientOperation] = run.result.expectations.flatMap(\.witness)
+        let bottom: Double = top(of: named.count + experiment.nodeCount + witness.count)
         var body: String = Plot.frame(x, label: "Time (s)", bottom: bottom, faults: [])
         for (row, fault) in named.enumerated() {
             let label: String = String(fault.detail.text.prefix(90))
@@ -59,10 +60,15 @@ struct HistoryPlot {
                 )
             }
         }
+        for (row, operation) in zip((named.count + experiment.nodeCount)..., witness) {
+            body += bar(for: operation, row: row, x)
+        }
         return Plot.figure(
             run.lines.isEmpty
                 ? "Faults, and the nodes that they hit"
-                : "Faults, and each node's history (point at a mark to read its line)",
+                : witness.isEmpty
+                    ? "Faults, and each node's history (point at a mark to read its line)"
+                    : "Faults, each node's history, and in red the operations that contradict each other",
             body,
             height: bottom + 42,
             legend: categories
@@ -70,6 +76,33 @@ struct HistoryPlot {
     }
 
     private func top(of row: Int) -> Double { 26 + Self.rowHeight * Double(row) }
+
+    /// Draws an operation from its invocation to its outcome, with its text on the side that has more room.
+    private func bar(for operation: ClientOperation, row: Int, _ x: Plot.Axis) -> String {
+        let start: Double = x.position(operation.invocation.time)
+        let end: Double = max(x.position(operation.completion?.time ?? run.end), start + 3)
+        let isTextAfter: Bool = Plot.right - end > start - Plot.left
+        return Plot.text(
+            String((operation.invocation.node ?? "").prefix(9)),
+            Plot.left - 6,
+            top(of: row) + 14,
+            anchor: "end"
+        )
+            + Plot.rectangle(
+                "witness",
+                start,
+                top(of: row) + 4,
+                end - start,
+                12,
+                title: operation.description
+            )
+            + Plot.text(
+                String(operation.text.prefix(48)),
+                isTextAfter ? end + 4 : start - 4,
+                top(of: row) + 14,
+                anchor: isTextAfter ? "start" : "end"
+            )
+    }
 
     private func band(_ fault: RoomHistory.Interval, row: Int, _ x: Plot.Axis) -> String {
         Plot.rectangle(

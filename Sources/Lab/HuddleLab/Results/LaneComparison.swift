@@ -34,7 +34,10 @@ struct LaneComparison {
         let values: [Double] = shown.flatMap { cell in
             lanes.compactMap { cell.estimates[$0.key]?.mean }
         }
-        guard shown.contains(where: { $0.estimates[lanes[1].key] != nil }) else { return "" }
+        let measured: [String] = lanes.map(\.key).filter { key in
+            shown.contains { $0.estimates[key] != nil }
+        }
+        guard measured.contains(lanes[1].key), measured.count > 1 else { return "" }
         let right: Double = Plot.right - 70
         let x: Plot.Axis = Plot.Axis(
             linearTo: (values.max() ?? 0) * scale,

@@ -91,7 +91,7 @@ struct LinkAudit {
         let totals: LinkTotals = Self.sum(
             phases.filter { seen.contains($0.pair) && $0.start >= 0 || $0.text == text }
         )
-        if result.packets == 0 {
+        if result.packets == 0, !needsPrograms {
             problems.append("no packet matched '\(text)' on \(label)")
         } else if needsPrograms, text != LinkSettings().text, totals.programPackets == 0 {
             problems.append("no packet of a program matched '\(text)' on \(label)")

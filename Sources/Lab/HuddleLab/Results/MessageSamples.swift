@@ -14,6 +14,8 @@ struct MessageSamples {
     private(set) var samples: [Sample] = []
     private let experiment: Experiment
     private let history: RoomHistory
+    /// The name of the workload whose samples are being added.
+    private var flow: String?
 
     init(_ records: [Record], of experiment: Experiment, links: LinkSchedule, history: RoomHistory)
     {
@@ -57,6 +59,7 @@ struct MessageSamples {
             let (workload, pair): (Workload, NodePair) = (
                 experiment.workloads[stream.workload], stream.pair
             )
+            flow = workload.name
             let own: [Arrival] = arrivals[stream] ?? []
             let delivered: Set<Int> = addArrivals(own, workload, pair)
             for number in sent[stream] ?? [] {
@@ -86,7 +89,7 @@ struct MessageSamples {
         at time: Double,
         _ pair: NodePair
     ) -> Sample {
-        Sample(time: time, metric: metric, value: value, from: pair.from, to: pair.to)
+        Sample(time: time, metric: metric, value: value, from: pair.from, to: pair.to, flow: flow)
     }
 
     private mutating func add(

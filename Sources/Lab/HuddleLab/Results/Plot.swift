@@ -33,6 +33,16 @@ struct Plot {
             )
         }
 
+        /// Has exactly these ticks, and some room beside the outer ones.
+        init(ticks: [Double], from start: Double, to end: Double) {
+            let low: Double = ticks.min() ?? 0
+            let high: Double = ticks.max() ?? 1
+            self.ticks = ticks
+            isLogarithmic = false
+            extent = (start, end)
+            range = (low - (high - low) / 20, high + (high - low) / 20)
+        }
+
         init(logarithmic values: [Double], from start: Double, to end: Double) {
             let (low, high): (Double, Double) = (
                 max(values.min() ?? 1, 0.01), max(values.max() ?? 1, 0.01)
@@ -70,13 +80,22 @@ struct Plot {
     /// The color and dash pattern of each series; by default, each has the next color.
     var styles: [(color: Int, dash: Int)] = []
 
+    /// The parameter of the matrix, if the x axis shows that, and where each of its values is.
+    var parameter: (name: String, values: [(x: Double, text: String)])?
+    /// For each point of each series, half the height of its error bar.
+    var margins: [[Double]] = []
+
     var html: String {
         let points: [Point] = series.flatMap(\.points)
         guard !points.isEmpty else { return "" }
         let x: Axis =
             duration.map { Axis(linearTo: $0, isExact: true, from: Self.left, to: Self.right) }
+            ?? parameter.map { Axis(ticks: $0.values.map(\.x), from: Self.left, to: Self.right) }
             ?? Axis(logarithmic: points.map(\.x), from: Self.left, to: Self.right)
-        let heights: [Double] = (points + areas.joined()).map(\.y).filter(\.isFinite) + [0]
+        let tops: [Point] = zip(series, margins).flatMap { line, margins in
+            zip(line.points, margins).map { ($0.x, $0.y + $1) }
+        }
+        let heights: [Double] = (points + tops + areas.joined()).map(\.y).filter(\.isFinite) + [0]
         let y: Axis = Axis(
             linearTo: heights.max() ?? 0,
             lowest: heights.min() ?? 0,
@@ -85,9 +104,10 @@ struct Plot {
         )
         var body: String = Self.frame(
             x,
-            label: duration == nil ? "Latency (ms)" : "Time (s)",
+            label: parameter?.name ?? (duration == nil ? "Latency (ms)" : "Time (s)"),
             bottom: Self.bottom,
-            faults: faults
+            faults: faults,
+            tickLabels: parameter?.values.map { String($0.text.prefix(20)) }
         )
         for tick in y.ticks {
             body +=
@@ -103,6 +123,15 @@ struct Plot {
         for (index, (_, points)) in series.enumerated() {
             body +=
                 "<path class=\"line \(Self.style(index, classes))\" d=\"\(path(points, x, y))\"/>"
+        }
+        for (index, (line, margins)) in zip(series, margins).enumerated() {
+            let bars: [String] = zip(line.points, margins).map { point, margin in
+                let ends: [String] = [margin, -margin].map { decimals(y.position(point.y + $0), 1) }
+                let place: String = decimals(x.position(point.x), 1)
+                return "M\(place) \(ends[0])m-4 0h8m-4 0V\(ends[1])m-4 0h8"
+            }
+            body +=
+                "<path class=\"line margin c\(index % Self.colorCount)\" d=\"\(bars.joined())\"/>"
         }
         return Self.figure(
             title,
@@ -132,7 +161,8 @@ struct Plot {
         _ x: Axis,
         label: String,
         bottom: Double,
-        faults: [RoomHistory.Interval]
+        faults: [RoomHistory.Interval],
+        tickLabels: [String]? = nil
     ) -> String {
         var body: String = ""
         var labelEnd: Double = 0
@@ -151,10 +181,15 @@ struct Plot {
             body += text(fault.label, start, top - 6, anchor: "start")
             labelEnd = start + width + 6
         }
-        for tick in x.ticks {
-            body +=
-                line(x.position(tick), top, x.position(tick), bottom)
-                + text(number(tick), x.position(tick), bottom + 16)
+        var labeled: [(position: Double, width: Double)] = []
+        for (tick, name) in zip(x.ticks, tickLabels ?? x.ticks.map(number)) {
+            let position: Double = x.position(tick)
+            let width: Double = 6.5 * Double(name.count)
+            body += line(position, top, position, bottom)
+            guard labeled.allSatisfy({ abs($0.position - position) > ($0.width + width) / 2 })
+            else { continue }
+            labeled.append((position, width))
+            body += text(name, position, bottom + 16)
         }
         return body + text(label, (left + right) / 2, bottom + 35)
     }

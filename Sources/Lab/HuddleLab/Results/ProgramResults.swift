@@ -28,6 +28,10 @@ struct ProgramResults {
     private let experiment: Experiment
     private var launches: [Launch] = []
     private var incidents: [[Incident]]
+    /// The programs that have printed samples.
+    private var measuring: Set<Int> = []
+    /// The first node on which each program was killed by the lab's SIGTERM.
+    private var cutShort: [Int: Int] = [:]
 
     init(_ records: [Record], of experiment: Experiment, history: RoomHistory) {
         self.experiment = experiment
@@ -42,6 +46,23 @@ struct ProgramResults {
             doubts.append("the last output of \(subject(launch.number, launch.node)) is missing")
         }
         examineFaults(history)
+        examineEnds()
+    }
+
+    /// Looks for programs that had no say in a run that nothing else judges.
+    private mutating func examineEnds() {
+        guard !experiment.isHistoryChecked, experiment.expectations.isEmpty else { return }
+        for (number, node) in cutShort.sorted(by: <) {
+            let message: String =
+                "\(subject(number, node)) was stopped before it had finished, and nothing else judges the run; "
+                + "give it more time, add 'check' or 'expect', or let it exit with 0 on SIGTERM"
+            // A program that measures has given its result.
+            if measuring.contains(number) {
+                warnings.append(message)
+            } else {
+                doubts.append(message)
+            }
+        }
     }
 
     private func subject(_ number: Int, _ node: Int) -> String {
@@ -55,9 +76,16 @@ struct ProgramResults {
 
     private mutating func add(_ record: Record) {
         switch record.event {
-        case .sample(let metric, let value):
+        case .sample(let metric, let value, let number):
+            measuring.insert(number)
             samples.append(
-                Sample(time: record.time, metric: metric, value: value, from: record.node)
+                Sample(
+                    time: record.time,
+                    metric: metric,
+                    value: value,
+                    from: record.node,
+                    flow: experiment.programs[number].name
+                )
             )
         case .launched(let number):
             launches.append(Launch(node: record.node, number: number, start: record.time))
@@ -74,6 +102,13 @@ struct ProgramResults {
                 launches[index].hasFailed = true
             }
             incidents[number].append((record.node, record.time, failure))
+        case .programCutShort(let number):
+            if cutShort[number] == nil { cutShort[number] = record.node }
+        case .serverGaveUp(let number):
+            let time: String = significant(record.time)
+            warnings.append(
+                "\(subject(number, record.node)) ended at \(time) s after a disk error; it starts again when the fault ends"
+            )
         case .historyCut(let number):
             warnings.append(
                 "\(subject(number, record.node)) printed too much; the history omits lines from \(significant(record.time)) s"

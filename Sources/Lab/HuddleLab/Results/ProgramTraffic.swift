@@ -46,7 +46,17 @@ struct ProgramTraffic {
         if isAllThatCounts, !hasPackets, blocked == 0 {
             warnings.append("no program sent a packet to another host")
         }
-        for index in effective.subtracting(met).sorted() {
+        for fault in experiment.timeline.faults
+        where fault.aimsAtLeader && fault.kind != .restart && !usesHuddle
+            && experiment.leaderCommand == nil
+        {
+            problems.append(
+                "the \(fault.kind.rawValue) at \(significant(fault.start)) s aims at Huddle's leader, but no program uses Huddle; "
+                    + "add a 'leader' command that prints the programs' own"
+            )
+        }
+        for index in effective.subtracting(met).sorted()
+        where experiment.timeline.faults[index].kind == .partition {
             let start: String = significant(experiment.timeline.faults[index].start)
             let message: String = "the partition at \(start) s blocked no packet of a program"
             if isAllThatCounts {

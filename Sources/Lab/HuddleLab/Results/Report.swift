@@ -149,6 +149,7 @@ struct Report {
         .history table{margin:0;width:100%;font:12.5px/1.3 ui-monospace,monospace}
         .history td{vertical-align:top}.history td:last-child{width:100%;overflow-wrap:anywhere}
         .history th{white-space:nowrap}.edge{background:rgba(232,89,12,.2);font-weight:600}
+        .line.margin{stroke-width:1.2}.witness{fill:var(--bad)}
         .area{fill:var(--c);opacity:.18}
         .line{fill:none;stroke:var(--c);stroke-width:2;stroke-linecap:round;stroke-linejoin:round}
         .d1{stroke-dasharray:7 5}.d2{stroke-dasharray:.1 5}.d3{stroke-dasharray:12 5 .1 5}

@@ -39,7 +39,7 @@ struct RoomGauges: Sendable {
             running.remove(node)
             views[node] = nil
             pauses = pauses.filter { $1 != node }
-        case .heal, .restart: break
+        case .heal, .restart, .diskFull, .syncError: break
         }
         // The planned time, so that a window that starts with the fault omits the state before it.
         update(at: fault.start)

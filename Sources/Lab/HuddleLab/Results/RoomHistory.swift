@@ -1,3 +1,4 @@
+import Huddle
 import HuddleConsole
 
 /// The views and faults of a run, with the samples that follow from them.
@@ -51,7 +52,9 @@ struct RoomHistory: Sendable {
     private var epochs: Set<String> = []
     private var restarts: [Int: Double] = [:]
     private var failovers: [Failover] = []
-    private var effectivePartitions: Set<Int> = []
+    private var effectiveFaults: Set<Int> = []
+    /// One answer of the `leader` command for each fault, to show why none named a node.
+    private var leaderAnswers: [Int: String] = [:]
     /// When each node that runs was last restarted.
     private var lastRestarts: [Int: Double] = [:]
     /// The usable views that each node has installed.
@@ -72,7 +75,9 @@ struct RoomHistory: Sendable {
                 gauges.install(view, on: record.node, at: record.time)
             case .began(let index): begin(index, record)
             case .ended(let index): finish(index, record)
-            case .blocked(let index): effectivePartitions.insert(index)
+            case .blocked(let index): effectiveFaults.insert(index)
+            case .namedLeader(let text, let index):
+                leaderAnswers[index] = max(text, leaderAnswers[index] ?? "")
             case .joined:
                 guard let sample = takeRejoin(of: record.node, at: record.time) else { continue }
                 outages[record.node] = outages[record.node]?.map {
@@ -95,10 +100,20 @@ struct RoomHistory: Sendable {
             guard ![.heal, .restart].contains(fault.kind) else { return nil }
             let subject: String = "the \(fault.kind.rawValue) at \(significant(fault.start)) s"
             guard faults[index] != nil else {
-                return "\(subject) found \(fault.node == nil ? "no leader" : "its node down")"
+                let answer: String =
+                    leaderAnswers[index].map {
+                        "; the 'leader' command "
+                            + ($0.isEmpty
+                                ? "failed or printed nothing on every node"
+                                : "printed '\($0.prefix(60))'".printable)
+                    } ?? ""
+                return
+                    "\(subject) found \(fault.node == nil ? "no leader" : "its node down")\(answer)"
             }
-            let isIdle: Bool = fault.kind == .partition && !effectivePartitions.contains(index)
-            return isIdle ? "\(subject) blocked no packet" : nil
+            guard !effectiveFaults.contains(index) else { return nil }
+            guard fault.kind == .partition else { return nil }
+            return "\(subject) blocked no packet"
+                + (experiment.formsRoomOnDemand ? " of a program" : "")
         }
     }
 

@@ -4,22 +4,26 @@ struct RunPlots {
         "reliable.rtt": "Reliable round trip", "fast.rtt": "Fast round trip",
         "reliable.latency": "Reliable one way", "fast.age": "Fast one way",
         "state.latency": "Write", "tcp.rtt": "TCP round trip", "tcp.latency": "TCP one way",
+        "queue.delay": "Queue delay",
     ]
 
     let run: Run
     let experiment: Experiment
 
     var html: String {
-        let distributions: [(name: String, points: [Plot.Point])] = Self.latencies.map {
-            ($0.value, Self.distribution(of: $0.key, in: [run], from: experiment.warmup))
+        let flows: [(name: String, samples: [Sample])] = Self.latencies.flatMap { metric, title in
+            split(metric, byNodes: false).map { ($0.key(title, gap: " "), $0.samples) }
+        }
+        let distributions: [(name: String, points: [Plot.Point])] = flows.map {
+            ($0.name, Self.distribution(of: $0.samples, from: experiment.warmup))
         }
         let cumulative: Plot = Plot(
             title: "Latency distribution",
             yLabel: "Samples at or below (%)",
             series: distributions.filter { !$0.points.isEmpty }
         )
-        let latency: [(name: String, points: [Plot.Point])] = Self.latencies.map {
-            ($0.value, worstLatency(of: $0.key))
+        let latency: [(name: String, points: [Plot.Point])] = flows.map {
+            ($0.name, worstLatency(of: $0.samples))
         }
         return cumulative.html + overTime("Latency over time", "Maximum per interval (ms)", latency)
             + goodput(of: "bulk.goodput", title: "Goodput")
@@ -28,11 +32,8 @@ struct RunPlots {
     }
 
     /// Returns about 100 points of the cumulative distribution.
-    static func distribution(of metric: String, in runs: [Run], from warmup: Double) -> [Plot.Point]
-    {
-        let values: [Double] = runs.flatMap { run in
-            run.samples.filter { $0.metric == metric && $0.time >= warmup }.map(\.value)
-        }.sorted()
+    static func distribution(of samples: [Sample], from warmup: Double) -> [Plot.Point] {
+        let values: [Double] = samples.filter { $0.time >= warmup }.map(\.value).sorted()
         guard !values.isEmpty else { return [] }
         return (Array(stride(from: 0.0, through: 99, by: 1)) + [99.5, 99.9, 100]).map { percent in
             (values[max(Int((Double(values.count) * percent / 100).rounded(.up)) - 1, 0)], percent)
@@ -40,6 +41,14 @@ struct RunPlots {
     }
 
     private var faults: [RoomHistory.Interval] { run.history.orderedFaults }
+
+    private func split(_ metric: String, byNodes: Bool) -> [Series] {
+        Series.split(
+            run.samples.filter { $0.metric == metric },
+            byNodes: byNodes,
+            names: experiment.nodes.all
+        )
+    }
 
     private func overTime(
         _ title: String,
@@ -76,27 +85,31 @@ struct RunPlots {
         }
     }
 
-    private func worstLatency(of metric: String) -> [Plot.Point] {
+    private func worstLatency(of samples: [Sample]) -> [Plot.Point] {
         let slowest: Double =
             experiment.workloads.filter { $0.kind != .bulk }.map(\.rate).min() ?? 1
-        return intervals(run.samples.filter { $0.metric == metric }, atLeast: 1 / slowest, .max)
+        return intervals(
+            samples,
+            atLeast: samples.first?.metric == "queue.delay" ? 0 : 1 / slowest,
+            .max
+        )
     }
 
     private func goodput(of metric: String, title: String) -> String {
         let names: [String] = experiment.nodes.all
-        let streams: [(key: NodePair, value: [Sample])] = Array(
-            Dictionary(grouping: run.samples.filter { $0.metric == metric }) {
-                NodePair(from: $0.from ?? 0, to: $0.to ?? 0)
-            }
-            .sorted { ($0.key.from, $0.key.to) < ($1.key.from, $1.key.to) }.prefix(Plot.colorCount)
-        )
+        let streams: [(pair: NodePair, samples: [Sample])] = split(metric, byNodes: true).prefix(
+            Plot.colorCount
+        ).map {
+            (NodePair(from: $0.samples[0].from ?? 0, to: $0.samples[0].to ?? 0), $0.samples)
+        }
         let series: [(name: String, points: [Plot.Point])] = streams.map { pair, samples in
             let points: [Plot.Point] =
                 samples.count <= 100
                 ? samples.map { ($0.time, $0.value) } : intervals(samples, atLeast: 2, .mean)
-            return ("\(names[pair.from]) → \(names[pair.to])", points.map { ($0.x, $0.y / 1e6) })
+            let name: String = "\(samples[0].flow ?? ""): \(names[pair.from]) → \(names[pair.to])"
+            return (name, points.map { ($0.x, $0.y / 1e6) })
         }
-        let areas: [[Plot.Point]] = streams.map { capacity(of: $0.key) }
+        let areas: [[Plot.Point]] = streams.map { capacity(of: $0.pair) }
         return Plot(
             title: "\(title) over time"
                 + (areas.allSatisfy(\.isEmpty) ? "" : " (shaded: link capacity)"),
@@ -120,25 +133,30 @@ struct RunPlots {
             ? [(0, 0)] + steps + [(experiment.duration, 0)] : []
     }
 
-    /// Draws each metric of the programs, with a line for each node.
+    /// Draws each metric of the programs, with a line for each program and node.
     private var programs: String {
         let metrics: [String: [Sample]] = Dictionary(
             grouping: run.samples.filter { $0.metric.hasPrefix("program.") },
             by: \.metric
         )
         return metrics.sorted { $0.key < $1.key }.map { name, samples in
-            let nodes: [Int: [Sample]] = Dictionary(grouping: samples) { $0.from ?? 0 }
-            let series: [(name: String, points: [Plot.Point])] = nodes.sorted { $0.key < $1.key }
-                .prefix(Plot.colorCount).map { node, own in
-                    (
-                        experiment.nodes.all[node],
-                        intervals(
-                            own,
-                            atLeast: min(2 * experiment.duration / Double(own.count), 1),
-                            .mean
-                        )
+            let hasFlows: Bool = samples.contains { $0.flow != samples[0].flow }
+            let series: [(name: String, points: [Plot.Point])] = Series.split(
+                samples,
+                byNodes: true,
+                names: experiment.nodes.all
+            )
+            .prefix(Plot.colorCount).map(\.samples).map { own in
+                (
+                    (hasFlows ? "\(own[0].flow ?? ""): " : "")
+                        + experiment.nodes.all[own[0].from ?? 0],
+                    intervals(
+                        own,
+                        atLeast: min(2 * experiment.duration / Double(own.count), 1),
+                        .mean
                     )
-                }
+                )
+            }
             return overTime("\(name) over time", "Mean per interval", series)
         }.joined()
     }

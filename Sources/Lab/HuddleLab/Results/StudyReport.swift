@@ -4,7 +4,8 @@ import HuddleConsole
 struct StudyReport {
     private static let heatMaps: [String] =
         RunPlots.latencies.flatMap { ["\($0.key).p99", "\($0.key).p999"] } + [
-            "fast.loss", "bulk.goodput", "tcp.goodput", "failover.time.max",
+            "fast.loss", "bulk.goodput", "tcp.goodput", "failover.time.max", "queue.delay.p50",
+            "queue.drops",
         ]
 
     private let experiment: Experiment
@@ -18,13 +19,25 @@ struct StudyReport {
         let keys: [String] = Set(cells.flatMap(\.estimates.keys)).sorted()
         let note: String =
             experiment.repeats > 1
-            ? "<p>Figures are means over \(experiment.repeats) seeds, ± their 95 % confidence interval. Curves pool the seeds.</p>\n"
+            ? "<p>Figures are means over \(experiment.repeats) seeds, with their 95 % confidence intervals. Distributions pool the seeds.</p>\n"
             : ""
         let figures: String
         if cells.count > 1 {
-            let custom: [String] = keys.filter { $0.hasPrefix("program.") && $0.hasSuffix(".p99") }
+            let custom: [String] = keys.filter {
+                $0.hasPrefix("program.") && ($0.hasSuffix(".p50") || $0.hasSuffix(".p99"))
+                    && !$0.contains("(")
+            }
+            // A figure over several flows is shown for each of them instead.
+            let shown: [(name: String, keys: [String])] = (Self.heatMaps + custom).map { name in
+                let flows: [String] = keys.filter { $0 != name && Metric.withoutFlow($0) == name }
+                return (name, flows.isEmpty ? [name] : flows)
+            }
+            let curves: SweepCurves? = SweepCurves(cells: cells)
             figures =
-                "<div class=\"maps\">\((Self.heatMaps + custom).map(heatMap).joined())</div>\n"
+                shown.filter { !$0.name.hasSuffix(".p999") }.compactMap {
+                    curves?.html(title: $0.name, keys: $0.keys)
+                }.joined()
+                + "<div class=\"maps\">\(shown.flatMap(\.keys).map(heatMap).joined())</div>\n"
         } else {
             let rows: [[String]] = cells[0].estimates.sorted { $0.key < $1.key }.map {
                 [$0, $1.text(of: $0), "\($1.count)"]
@@ -56,7 +69,10 @@ struct StudyReport {
         let series: [(name: String, points: [Plot.Point])] = shown.map { index in
             (
                 cells.count > 1 ? Self.label(cells[index].parameters) : "all seeds",
-                RunPlots.distribution(of: metric, in: cells[index].runs, from: experiment.warmup)
+                RunPlots.distribution(
+                    of: cells[index].runs.flatMap { $0.samples.filter { $0.metric == metric } },
+                    from: experiment.warmup
+                )
             )
         }
         return Plot(
@@ -90,6 +106,6 @@ struct StudyReport {
         }
         let columns: String = cells.prefix(width).map { heading($0.parameters.suffix(1)) }.joined()
         return
-            "<table class=\"map\"><caption>\(key)</caption><tr><th></th>\(columns)</tr>\(rows.joined())</table>\n"
+            "<table class=\"map\"><caption>\(key.escaped)</caption><tr><th></th>\(columns)</tr>\(rows.joined())</table>\n"
     }
 }

@@ -43,7 +43,7 @@ struct WriteSamples {
         for number in 0..<(workload.count ?? 0) {
             let due: Double = workload.dueTime(of: number)
             func sample(_ metric: String, _ value: Double = 1) -> Sample {
-                Sample(time: due, metric: metric, value: value, from: node)
+                Sample(time: due, metric: metric, value: value, from: node, flow: workload.name)
             }
             if let time = outcomes[number] ?? nil {
                 samples += [

@@ -1,5 +1,6 @@
 import Foundation
 import Huddle
+import HuddleClient
 import HuddleControl
 import HuddleMeasurement
 import MeshEngine
@@ -96,7 +97,15 @@ actor Agent {
     func handle(_ command: AgentCommand) async {
         switch command {
         case .readClock: emit(.clock(nanoseconds: loop.now.nanoseconds))
-        case .connect(let contacts, let ticket): await connect(contacts, ticket: ticket)
+        case .connect(let contacts, let ticket, let members):
+            await connect(contacts, ticket: ticket, members: members)
+        case .standBy: tasks.append(Task { await standBy() })
+        case .findLeader(let command, let fault):
+            machine?.programs.ask(command, of: plan) { [output, node = plan.index] in
+                output(Record(node: node, time: -1, event: .namedLeader($0, fault: fault)))
+            }
+        // The process has seen to these, even if the node is paused.
+        case .setDiskFaults, .cutPower: break
         case .prepare(let servers):
             startPrograms { servers ? $0.isServer : !$0.isServer && $0.saysReady }
         case .start(let origin):
@@ -108,6 +117,7 @@ actor Agent {
             tasks.append(Task { await reportLinksEachSecond() })
             tasks.append(Task { await watchDrops() })
             tasks.append(Task { await followLinkSchedule() })
+            if plan.standsBy { schedulePrograms() }
             await startTraffic()
         case .block(let blockages):
             reportBlockages()
@@ -169,7 +179,23 @@ actor Agent {
         changeLinks { $0.update(&$1, at: time, origin: origin) }
     }
 
-    private func connect(_ contacts: [AgentContact], ticket: [UInt8]?) async {
+    private func standBy() async {
+        await waitForTCP()
+        emit(.joined)
+        while !Task.isCancelled, !hasServed, machine?.server != nil {
+            await reportClient()
+            await loop.sleep(for: .milliseconds(20))
+        }
+    }
+
+    /// The run begins with open connections.
+    private func waitForTCP() async {
+        while !Task.isCancelled, plan.incarnation == 0, machine?.tcp.isConnected == false {
+            await loop.sleep(for: .milliseconds(10))
+        }
+    }
+
+    private func connect(_ contacts: [AgentContact], ticket: [UInt8]?, members: Int) async {
         let sockets: [SocketAddress] = contacts.compactMap { SocketAddress($0.address) }
         identities = contacts.compactMap { NodeID($0.identity) }
         let addresses: [FaultPeer] = zip(identities, sockets).map(FaultPeer.machine)
@@ -184,10 +210,10 @@ actor Agent {
         let updates: MailboxSequence<RoomUpdate> = await node.updates()
         tasks.append(Task { await report(updates) })
         let others: [SocketAddress] = sockets.filter { $0 != sockets[plan.index] }
-        tasks.append(Task { await enterRoom(ticket: ticket, addresses: others) })
+        tasks.append(Task { await enterRoom(ticket: ticket, addresses: others, members: members) })
     }
 
-    private func enterRoom(ticket: [UInt8]?, addresses: [SocketAddress]) async {
+    private func enterRoom(ticket: [UInt8]?, addresses: [SocketAddress], members: Int) async {
         let policy: PartitionPolicy = plan.requiresMajority ? .majority : .available
         do {
             if plan.isDurable, plan.incarnation > 0 {
@@ -207,14 +233,18 @@ actor Agent {
             return emit(.failed("cannot enter the room: \(error)"))
         }
         await startTraffic()
-        let wanted: Int = plan.incarnation == 0 ? identities.count : 2
+        await waitForTCP()
         while !Task.isCancelled {
             let present: Int = await session?.participants.count(where: \.isPresent) ?? 0
-            let isConnected: Bool = plan.incarnation > 0 || machine?.tcp.isConnected != false
-            if present >= wanted, isConnected, await session?.localParticipant != nil {
-                return emit(.joined)
-            }
+            if present >= members, await session?.localParticipant != nil { break }
             await loop.sleep(for: .milliseconds(10))
+        }
+        guard plan.standsBy, !Task.isCancelled else { return emit(.joined) }
+        do {
+            try await machine?.server?.start()
+            emit(.serving)
+        } catch {
+            emit(.failed(error.message))
         }
     }
 
@@ -228,6 +258,10 @@ actor Agent {
             output: output
         )
         await traffic?.start()
+        if !plan.standsBy { schedulePrograms() }
+    }
+
+    private func schedulePrograms() {
         for (number, program) in plan.programs where !program.isServer && clock.now < program.end {
             tasks.append(Task { await run(program, number: number) })
         }
@@ -264,10 +298,7 @@ actor Agent {
     /// Reports the partitions that have taken effect, the first client, and the fast messages that were not sent.
     private func reportDrops() async {
         reportBlockages()
-        if !hasServed, let server = machine?.server, await server.hasHadClient {
-            hasServed = true
-            emit(.served)
-        }
+        await reportClient()
         guard plan.workloads.contains(where: { $0.lane == .fast }) else { return }
         let latest: [NodeID: FastTotals] = await node.fastTotals
         for (index, peer) in identities.enumerated() {
@@ -276,6 +307,12 @@ actor Agent {
             let count: UInt64 = earlier.map(totals.increase)?.dropped ?? totals.dropped
             if count > 0 { emit(.dropped(to: index, count: Int(count))) }
         }
+    }
+
+    private func reportClient() async {
+        guard !hasServed, let server = machine?.server, await server.hasHadClient else { return }
+        hasServed = true
+        emit(.served)
     }
 
     private func reportBlockages() {

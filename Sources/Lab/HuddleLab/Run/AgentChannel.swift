@@ -71,13 +71,18 @@ final class AgentChannel: AgentHandle {
         throw Failure("lab", "a process of the lab does not respond")
     }
 
-    /// The operating system keeps its cache, so the disk loses nothing that the node has written.
     func cutPower() {
+        send(.cutPower)
+        closeInput()
+    }
+
+    /// Makes the process end, without waiting for that.
+    func closeInput() {
         input.withLock { if let descriptor = $0.take() { close(descriptor) } }
     }
 
     func kill() async {
-        cutPower()
+        closeInput()
         guard !isReaped.exchange(true, ordering: .relaxed) else { return }
         let deadline: Instant = SystemClock.now() + AgentProcess.exitTime + .seconds(1)
         while child.reap() == nil {

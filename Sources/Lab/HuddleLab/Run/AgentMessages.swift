@@ -9,10 +9,12 @@ struct AgentRequest: Codable, Sendable {
         case folder(FolderKeeper.Request)
         /// The switch between the hosts of these nodes.
         case links([AgentPlan])
+        case host(AgentPlan)
+        case exec(ExecProcess.Request)
     }
 
     /// Changes whenever runners and agents of different builds cannot work together.
-    static let currentVersion: Int = 5
+    static let currentVersion: Int = 6
     /// This program under a name that `pkill huddle` misses, for the processes that clean up.
     static let anonymousProgram: String = "/proc/self/exe"
 
@@ -49,7 +51,7 @@ struct AgentPlan: Codable, Sendable {
     let isDurable: Bool
     let capturesPackets: Bool
     /// The programs of this node, by their index in the experiment.
-    let programs: [Int: Program]
+    var programs: [Int: Program]
     /// Whether a check reads the programs' JSON lines, so that none may be left out.
     let isHistoryChecked: Bool
     /// The folder in which they run, if the node's machine has it.
@@ -60,6 +62,15 @@ struct AgentPlan: Codable, Sendable {
     var incarnation: Int = 0
     /// A restarted node takes its former port, so that the others' rules still match it.
     var port: UInt16 = 0
+    /// Whether the node stays out of the room, and off the network, until the runner connects it.
+    var standsBy: Bool = false
+    /// Whether a fault may concern the programs' files, so that their writes must be followed.
+    var watchesDisk: Bool = false
+    /// Whether a built-in checker needs to know closely when each line was printed.
+    var timesLines: Bool = false
+    /// Whether a link can mark packets, so that the host's TCP should allow that.
+    var usesECN: Bool = false
+    var bottlenecks: [Bottleneck] = []
 
     var name: String { names[index] }
 }
@@ -93,8 +104,10 @@ struct ViewReport: Codable, Sendable {
 /// What the runner tells an agent.
 enum AgentCommand: Codable, Sendable {
     case readClock
-    /// Enters the room that the ticket opens, or creates it.
-    case connect([AgentContact], ticket: [UInt8]?)
+    /// Enters the room that the ticket opens, or creates it, and waits until it has so many members.
+    case connect([AgentContact], ticket: [UInt8]?, members: Int)
+    /// Runs without a room, and says when a program wants one.
+    case standBy
     /// Starts the servers, or the programs that the run waits for.
     case prepare(servers: Bool)
     /// Starts the workloads; `origin` is the start of the run on the agent's clock.
@@ -102,6 +115,11 @@ enum AgentCommand: Codable, Sendable {
     /// Drops the packets of exactly these senders.
     case block([Blockage])
     case pause(seconds: Double)
+    case setDiskFaults([DiskFault])
+    /// Runs a command that prints the programs' own leader.
+    case findLeader([String], fault: Int)
+    /// Comes right before the end of the input, and makes that lose the unsynced writes.
+    case cutPower
     case leave
     case report
 }
@@ -118,7 +136,7 @@ struct Record: Codable, Sendable {
         case received(workload: Int, number: Int, from: Int, isIntact: Bool)
         /// The node dropped this many more fast messages instead of sending them.
         case dropped(to: Int, count: Int)
-        /// A partition has dropped a packet on this node.
+        /// A partition has dropped a packet on this node, or a disk fault has failed a call.
         case blocked(fault: Int)
         case wrote(workload: Int, number: Int, key: String, isAcknowledged: Bool)
         /// A later incarnation found this write in a key of an earlier one, and deletes the key.
@@ -143,17 +161,30 @@ struct Record: Codable, Sendable {
         case congestionControl(String)
         /// A program has connected to the node.
         case served
+        /// A node that stood by is in the room, and takes its programs' requests.
+        case serving
+        /// What the `leader` command has printed before a fault.
+        case namedLeader(String, fault: Int)
+        case queue(bottleneck: Int, QueueLog)
+        /// The kernel does not let the lab follow the programs' writes.
+        case diskUnwatched(String)
+        /// Why a power cut would keep some unsynced writes.
+        case diskGap(String)
+        /// A server has ended after a disk fault, and starts again.
+        case serverGaveUp(program: Int)
+        /// The lab's SIGTERM has killed the program, which therefore has no verdict of its own.
+        case programCutShort(Int)
         case launched(program: Int)
         case programReady(Int, after: Double)
         /// All of the program's output has been reported.
         case programEnded(Int)
-        /// A program has printed a line of JSON.
-        case printed(String, incarnation: Int)
+        /// A program has printed a line of JSON, at the time `since` at the earliest.
+        case printed(String, program: Int, incarnation: Int, since: Double)
         /// The program has printed more JSON than the history takes.
         case historyCut(program: Int)
         /// Whole lines that the node's programs have printed.
         case output(Data)
-        case sample(metric: String, value: Double)
+        case sample(metric: String, value: Double, program: Int)
         case programFailed(Int, ProgramFailure)
         case state(numbers: [String: Int], conflicts: [String], digest: String)
         case failed(String)

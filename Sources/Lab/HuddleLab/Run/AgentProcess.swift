@@ -39,7 +39,10 @@ package enum AgentProcess {
         case .command(let command): try CommandSupervisor.run(command, input: input)
         case .folder(let folder): try FolderKeeper.run(folder, input: input)
         case .links(let plans): try SwitchProcess.run(plans, input: input)
+        case .host(let plan): HostProcess.run(plan, input: input)
+        case .exec(let link): try ExecProcess.run(link)
         case .node(let plan):
+            programs.attachDisk(for: plan, output: emit)
             try await run(plan, commands: read(input), isRemote: isRemote, version: version)
         }
     }
@@ -55,7 +58,12 @@ package enum AgentProcess {
         onThread {
             var input: LineReader = input
             while let command = input.next(AgentCommand.self) {
-                if case .pause(let seconds) = command { pause.extend(by: seconds) }
+                switch command {
+                case .pause(let seconds): pause.extend(by: seconds)
+                case .setDiskFaults(let faults): programs.disk.setFaults(faults)
+                case .cutPower: end(losingWrites: true)
+                default: break
+                }
                 feed.yield(command)
             }
             end()
@@ -85,7 +93,8 @@ package enum AgentProcess {
         }
         nodeLoop.withLock { $0 = node.loop }
         let server: ControlServer? =
-            plan.programs.isEmpty ? nil : try await serve(node, version: version)
+            plan.programs.isEmpty ? nil : try makeServer(for: node, version: version)
+        if !plan.standsBy { try await server?.start() }
         let agent: Agent = Agent(
             plan,
             node: node,
@@ -104,16 +113,14 @@ package enum AgentProcess {
     }
 
     /// Exits as a crash does, and takes the programs along.
-    private static func end() -> Never {
+    private static func end(losingWrites: Bool = false) -> Never {
         // The programs' last records cannot be written if the runner has stopped reading.
         onThread {
             Thread.sleep(forTimeInterval: exitTime.milliseconds / 1000)
             _exit(0)
         }
         haltNode()
-        programs.kill()
-        // A program whose supervisor was killed is this process's child now.
-        Supervisor.killDescendants()
+        programs.end(losingWrites: losingWrites)
         _exit(0)
     }
 
@@ -129,8 +136,8 @@ package enum AgentProcess {
         if pause.end < SystemClock.now() { _ = halted.wait(timeout: .now() + 1) }
     }
 
-    /// Opens the control socket for the node's programs.
-    private static func serve(_ node: Node, version: String) async throws(Failure) -> ControlServer
+    /// Opens the control socket for the node's programs, which wait there until the server starts.
+    private static func makeServer(for node: Node, version: String) throws(Failure) -> ControlServer
     {
         let places: Places = node.configuration.places
         let downloads: FilePath = FilePath(percentEncoded: places.data + "/downloads")
@@ -142,13 +149,11 @@ package enum AgentProcess {
             Terminal.log("a program asked its node to stop")
             end()
         }
-        let server: ControlServer = try ControlServer(
+        return try ControlServer(
             node: node,
             path: places.controlSocket,
             configuration: services
         )
-        try await server.start()
-        return server
     }
 
     /// Returns the address at which SSH reached this machine, or the loopback address.

@@ -45,7 +45,7 @@ final class NodeHomes: Sendable {
         let keepers: [AgentChannel] = homes.withLock {
             exchange(&$0, with: [:]).values.map(\.keeper)
         }
-        for keeper in keepers { keeper.cutPower() }
+        for keeper in keepers { keeper.closeInput() }
         for keeper in keepers { await keeper.kill() }
     }
 }

@@ -13,6 +13,9 @@ final class Recorder: Sendable {
         /// The last reading of the agent's clock, and its time of arrival.
         var clock: (remote: Int64, local: Instant)?
         var hasJoined: Bool = false
+        var isServing: Bool = false
+        /// The last answer of the `leader` command, and the fault that it was for.
+        var namedLeader: (text: String, fault: Int)?
         /// The programs that are ready or have failed.
         var settledPrograms: Set<Int> = []
         var programFailures: [Int: ProgramFailure] = [:]
@@ -28,6 +31,8 @@ final class Recorder: Sendable {
         var records: [Record] = []
         var linkReports: [[Int]: Int] = [:]
         var ticket: [UInt8]?
+        /// Whether a program has connected to a node.
+        var isRoomWanted: Bool = false
         /// The number of messages and writes that have completed.
         var activity: Int = 0
         /// Whether the run is over; a server may then fail because its peers are being killed.
@@ -59,6 +64,9 @@ final class Recorder: Sendable {
                     state.nodes[node].failure = state.nodes[node].failure ?? message
                 }
             case .joined: state.nodes[node].hasJoined = true
+            case .serving: state.nodes[node].isServing = true
+            case .served: state.isRoomWanted = true
+            case .namedLeader(let text, let fault): state.nodes[node].namedLeader = (text, fault)
             case .view(let view):
                 guard isCurrent else { return }
                 state.nodes[node].leader = view.leader
@@ -82,7 +90,8 @@ final class Recorder: Sendable {
                 state.nodes[node].programFailures[number] = failure
             case .dropped, .blocked, .survived, .reverted, .stalled, .launched, .printed,
                 .historyCut, .sample, .began, .ended, .programEnded, .programsBlocked, .overloaded,
-                .congestionControl, .served:
+                .congestionControl, .queue, .diskUnwatched, .diskGap, .serverGaveUp,
+                .programCutShort:
                 break
             }
             state.records.append(record)

@@ -20,6 +20,8 @@ struct Runner {
     /// What each agent's clock is ahead of the runner's, in nanoseconds.
     private var offsets: [Int64]
     private var origin: Instant?
+    /// Whether the nodes have been told to enter the room.
+    private var hasRoom: Bool = false
     /// The node that each active fault affects, and the directions that partitions block.
     private var active: [Int: (node: Int, cuts: [NodePair])] = [:]
 
@@ -36,6 +38,9 @@ struct Runner {
         recorder = Recorder(nodeCount: all.count)
         (self.files, longestDelay) = (files, links.longestDelay)
         (agents, offsets) = (all.map { _ in nil }, all.map { _ in 0 })
+        let usesECN: Bool =
+            links.conditions.values.contains(where: \.usesECN)
+            || experiment.bottlenecks.contains(where: \.usesECN)
         plans = all.map { node in
             var random: SeededGenerator = SeededGenerator(seed: seed).stream("faults", UInt64(node))
             return AgentPlan(
@@ -56,8 +61,13 @@ struct Runner {
                         $0.1.nodes.contains(node)
                     }
                 ),
-                isHistoryChecked: experiment.check != nil,
-                workingFolder: experiment.folder
+                isHistoryChecked: experiment.isHistoryChecked,
+                workingFolder: experiment.folder,
+                standsBy: experiment.formsRoomOnDemand,
+                watchesDisk: experiment.timeline.faults.contains(where: \.kind.concernsDisk),
+                timesLines: experiment.model != nil,
+                usesECN: usesECN,
+                bottlenecks: experiment.bottlenecks
             )
         }
     }
@@ -66,7 +76,7 @@ struct Runner {
     mutating func run() async -> Result<[Record], Failure> {
         var failure: Failure?
         do {
-            try await formRoom()
+            try await setUp()
             try await followTimeline()
             try await finish()
         } catch {
@@ -83,16 +93,18 @@ struct Runner {
 
     private var elapsed: Double { origin.map { (backend.now - $0).milliseconds / 1000 } ?? 0 }
 
-    private mutating func formRoom() async throws(Failure) {
+    private mutating func setUp() async throws(Failure) {
         linkSwitch = try await backend.startSwitch(for: plans) { [recorder, backend, files] in
             files?.add($0)
             recorder.add($0, incarnation: Recorder.outsider, now: backend.now)
         }
         for node in agents.indices { try await launch(node) }
         contacts = recorder.nodes.compactMap(\.contact)
-        await agents[0]?.send(.connect(contacts, ticket: nil))
-        try await wait(for: "the room to be created", within: .seconds(10)) { $0.ticket != nil }
-        for node in agents.indices.dropFirst() { await connect(node) }
+        if experiment.formsRoomOnDemand {
+            for agent in agents { await agent?.send(.standBy) }
+        } else {
+            try await formRoom(of: Array(agents.indices))
+        }
         try await wait(
             for: "all nodes to join; check the links and any firewall",
             within: .seconds(60)
@@ -108,14 +120,51 @@ struct Runner {
         for node in agents.indices { await start(node) }
     }
 
+    /// Lets the first of some nodes create the room, and tells the others to enter it.
+    private mutating func formRoom(of nodes: [Int]) async throws(Failure) {
+        hasRoom = true
+        await connect(nodes[0], members: nodes.count)
+        try await wait(for: "the room to be created", within: .seconds(10)) { $0.ticket != nil }
+        for node in nodes.dropFirst() { await connect(node, members: nodes.count) }
+    }
+
+    /// Forms the room once a program has connected to its node; that program waits meanwhile.
+    private mutating func formRoomOnDemand() async throws(Failure) {
+        guard !hasRoom, recorder.state.withLock({ $0.isRoomWanted }), case let awake = awakeNodes,
+            !awake.isEmpty
+        else { return }
+        // The room is meant to have been there from the start, so the faults do not hinder its forming.
+        try await linkSwitch?.exemptRoom(true)
+        try await formRoom(of: awake)
+        for node in agents.indices {
+            plans[node].standsBy = false
+            if !awake.contains(node), !recorder.nodes[node].isDown {
+                await connect(node, members: 2)
+            }
+        }
+        try await wait(for: "the room to form", within: .seconds(60)) { state in
+            awake.allSatisfy { state.nodes[$0].isServing }
+        }
+        try await linkSwitch?.exemptRoom(false)
+    }
+
+    /// The nodes that run and are not paused.
+    private var awakeNodes: [Int] {
+        let paused: [Int] = active.filter { experiment.timeline.faults[$0.key].kind == .pause }.map(
+            \.value.node
+        )
+        let nodes: [Recorder.Status] = recorder.nodes
+        return agents.indices.filter { !nodes[$0].isDown && !paused.contains($0) }
+    }
+
     /// Starts the servers, or the programs that say when they are ready, and waits until they are.
-    private func prepare(servers: Bool) async throws(Failure) {
+    private mutating func prepare(servers: Bool) async throws(Failure) {
         for (agent, plan) in zip(agents, plans) where !plan.programs.isEmpty {
             await agent?.send(.prepare(servers: servers))
         }
-        let startup: ProgramStartup = ProgramStartup(experiment, servers: servers)
+        let startup: ProgramStartup = ProgramStartup(of: plans, servers: servers)
         do {
-            try await wait(for: "the programs", within: ProgramStartup.timeLimit) {
+            try await waitForPrograms("the programs", within: ProgramStartup.timeLimit) {
                 startup.isSettled($0.nodes)
             }
         } catch {
@@ -165,8 +214,9 @@ struct Runner {
         }
     }
 
-    private func connect(_ node: Int) async {
-        await agents[node]?.send(.connect(contacts, ticket: recorder.state.withLock { $0.ticket }))
+    private func connect(_ node: Int, members: Int) async {
+        let ticket: [UInt8]? = recorder.state.withLock { $0.ticket }
+        await agents[node]?.send(.connect(contacts, ticket: ticket, members: members))
     }
 
     private func start(_ node: Int) async {
@@ -188,24 +238,38 @@ struct Runner {
             && ![.heal, .restart].contains(faults[step.fault].kind)
         {
             try await sleep(until: step.time)
-            if step.isEnd { try await end(step.fault) } else { await begin(step.fault) }
+            if step.isEnd { try await end(step.fault) } else { try await begin(step.fault) }
         }
         try await sleep(until: experiment.duration)
     }
 
-    private mutating func begin(_ index: Int) async {
-        let fault: Fault = experiment.timeline.faults[index]
+    /// Returns the node that most nodes take for the leader: that of the programs if a fault can ask them, or else Huddle's.
+    private func findLeader(for index: Int) async throws(Failure) -> Int? {
+        var votes: [Int] = recorder.nodes.filter { !$0.isDown }.compactMap(\.leader)
+        if let command = experiment.leaderCommand, experiment.timeline.faults[index].aimsAtLeader {
+            let poll: LeaderPoll = LeaderPoll(
+                fault: index,
+                asked: awakeNodes.filter { !plans[$0].programs.isEmpty },
+                names: experiment.nodes.all
+            )
+            for node in poll.asked { await agents[node]?.send(.findLeader(command, fault: index)) }
+            try await wait(for: "the 'leader' command", within: .seconds(30)) {
+                poll.isDecided($0.nodes)
+            }
+            votes = poll.votes(recorder.nodes)
+        }
         let nodes: [Recorder.Status] = recorder.nodes
-        let leaders: [Int] = nodes.filter { !$0.isDown }.compactMap(\.leader).filter {
-            !nodes[$0].isDown
+        return votes.filter { !nodes[$0].isDown }.max { one, other in
+            votes.count { $0 == one } < votes.count { $0 == other }
         }
-        let leader: Int? = leaders.max { one, other in
-            leaders.count { $0 == one } < leaders.count { $0 == other }
-        }
+    }
+
+    private mutating func begin(_ index: Int) async throws(Failure) {
+        let fault: Fault = experiment.timeline.faults[index]
+        let leader: Int? = try await findLeader(for: index)
+        let nodes: [Recorder.Status] = recorder.nodes
         // A fault of certain links needs no node; any one stands for it in the records.
-        guard
-            let node = fault.node ?? leader
-                ?? (fault.cuts.isEmpty && fault.kind != .link ? nil : 0),
+        guard let node = fault.node ?? leader ?? (fault.aimsAtLeader ? nil : 0),
             fault.kind == .partition || fault.kind == .link || !nodes[node].isDown
         else { return }
         active[index] = (
@@ -215,6 +279,7 @@ struct Runner {
         record(.began(fault: index), node: node)
         switch fault.kind {
         case .partition: await updateCuts()
+        case .diskFull, .syncError: await updateDisk(of: node)
         case .kill: await kill(node)
         case .powerCut:
             recorder.state.withLock { $0.nodes[node].isDown = true }
@@ -238,10 +303,26 @@ struct Runner {
             await kill(node)
             plans[node].incarnation += 1
             try await launch(node)
+            await updateDisk(of: node)
             await start(node)
-            await connect(node)
+            if hasRoom {
+                await connect(node, members: 2)
+            } else {
+                await agents[node]?.send(.standBy)
+            }
         }
+        if experiment.timeline.faults[index].kind.failsDisk { await updateDisk(of: node) }
         await updateCuts()
+    }
+
+    private func updateDisk(of node: Int) async {
+        guard plans[node].watchesDisk, !plans[node].programs.isEmpty else { return }
+        let faults: [DiskFault] = active.compactMap { index, effect in
+            let kind: Fault.Kind = experiment.timeline.faults[index].kind
+            return effect.node == node && kind.failsDisk
+                ? DiskFault(index: index, isFull: kind == .diskFull) : nil
+        }
+        await agents[node]?.send(.setDiskFaults(faults))
     }
 
     private func updateCuts() async {
@@ -263,7 +344,7 @@ struct Runner {
     }
 
     /// Waits up to a minute for traffic in flight, and collects the final state.
-    private func finish() async throws(Failure) {
+    private mutating func finish() async throws(Failure) {
         let quiet: Double =
             1.5 + (experiment.workloads.isEmpty ? 0 : longestDelay.milliseconds * 6 / 1000)
         var activity: Int = -1
@@ -277,19 +358,35 @@ struct Runner {
             await agent?.send(.report)
         }
         let grace: Double = experiment.programs.map(\.grace).max() ?? 0
-        try await wait(for: "the final reports", within: .seconds(30 + grace)) {
+        try await waitForPrograms("the final reports", within: .seconds(30 + grace)) {
             $0.nodes.allSatisfy { $0.isDown || $0.hasReported }
         }
         try await linkSwitch?.report()
     }
 
-    private func sleep(until seconds: Double) async throws(Failure) {
+    private mutating func sleep(until seconds: Double) async throws(Failure) {
         while elapsed < seconds {
             try checkHealth()
             await backend.sleep(
-                for: .microseconds(Int64((min(seconds - elapsed, 0.1) * 1e6).rounded(.up)))
+                for: .microseconds(
+                    Int64((min(seconds - elapsed, hasRoom ? 0.1 : 0.02) * 1e6).rounded(.up))
+                )
             )
+            try await formRoomOnDemand()
         }
+    }
+
+    /// Waits for something that a program cannot do while it waits for the room.
+    private mutating func waitForPrograms(
+        _ subject: String,
+        within limit: Duration,
+        _ isDone: (Recorder.State) -> Bool
+    ) async throws(Failure) {
+        if !hasRoom {
+            try await wait(for: subject, within: limit) { isDone($0) || $0.isRoomWanted }
+            try await formRoomOnDemand()
+        }
+        try await wait(for: subject, within: limit, isDone)
     }
 
     private func wait(

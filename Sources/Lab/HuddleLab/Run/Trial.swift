@@ -18,9 +18,10 @@ struct Trial: Sendable {
     /// Draws the random faults of `seed`, unless `faults` replaces them.
     init(_ original: Experiment, cell: Int, seed: UInt64, faults: [JSON5]? = nil) throws(Failure) {
         drawnFaults = faults ?? original.randomTimeline?.entries(seed: seed)
-        if let drawnFaults {
+        let isRewritten: Bool = drawnFaults != nil || original.hasVariables
+        if isRewritten {
             do {
-                experiment = try original.fixed(cell: cell, seed: seed, faults: drawnFaults)
+                experiment = try original.fixed(cell: cell, seed: seed, faults: drawnFaults ?? [])
             } catch {
                 throw Failure(
                     "file",
@@ -31,7 +32,7 @@ struct Trial: Sendable {
         } else {
             experiment = original
         }
-        var links: LinkSchedule = experiment.cells[drawnFaults == nil ? cell : 0].links
+        var links: LinkSchedule = experiment.cells[isRewritten ? 0 : cell].links
         if original.offsetsTraces {
             var random: SeededGenerator = SeededGenerator(seed: seed).stream("trace offset")
             links.offsetTraces(by: random.unit())
@@ -58,7 +59,7 @@ struct Trial: Sendable {
             let records: [Record] = try await collectRecords(hosts, homes, files, progress)
             let history: History = History(records, of: experiment)
             let check: Check? = try await judge(history, in: folder)
-            var run: Run = Run(records, of: self, lines: history.lines, check: check)
+            var run: Run = Run(records, of: self, printed: history, check: check)
             if files != nil, !run.failures.isEmpty { try await homes.collect() }
             await homes.delete()
             run.files = try files?.close() ?? []
