@@ -10,8 +10,14 @@ import sys
 from contextlib import contextmanager
 from pathlib import Path
 
+import pytest
+
 ROOT = Path(__file__).resolve().parents[2]
 HUDDLE = os.environ.get("HUDDLE_PROGRAM", "huddle")
+
+needs_namespaces = pytest.mark.skipif(
+    os.system("PATH=$PATH:/usr/sbin; unshare -Urn ip link >/dev/null 2>&1") != 0,
+    reason="needs user namespaces and iproute2")
 
 
 def run(node, *words, data=b""):

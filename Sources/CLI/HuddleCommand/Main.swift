@@ -16,7 +16,9 @@ struct Main {
         let words = Array(CommandLine.arguments.dropFirst())
         // A simulation leaves nothing behind, so a signal may end it where it stands.
         // `lock` has no keys, and its command must inherit the caller's signals and limits.
-        if words.first != "sim", words.first != "lock" { Signals.hold() }
+        // So must that of `lab exec`.
+        let isExec: Bool = words.first == "lab" && words.prefix { $0 != "--" }.contains("exec")
+        if words.first != "sim", words.first != "lock", !isExec { Signals.hold() }
         // The keys of `lab` end with its run, and its programs must keep their limit on core files.
         if words.first != "lock", words.first != "lab" { ProcessHardening.apply() }
         let code = await run(words)

@@ -751,15 +751,20 @@ let commandTable: [CommandSpecification] = [
     CommandSpecification(
         name: "lab",
         group: .testing,
-        operands: "sweep|new|check|run|hunt|diff|relay [PATH...]",
+        operands: "exec|sweep|new|check|run|hunt|judge|diff|relay [ARGUMENT...]",
         summary: "run latency and loss experiments",
         discussion: [
+            "'exec CONDITIONS -- COMMAND' runs a command, or else your shell, behind a link with these conditions "
+                + "in each direction. The command reaches what this machine can, including its servers on "
+                + "localhost, and keeps its terminal and exit status.",
             "'sweep' measures both lanes between two nodes, for each combination of --loss and "
                 + "--rtt. 'new FILE' creates an experiment file, 'check FILE' validates one, and "
                 + "'run FILE' performs it. 'diff DIR DIR' compares two results. The exit status "
                 + "is 3 if an expectation fails, and 1 if the requested faults did not happen.",
             "'hunt FILE' runs an experiment with new random 'faults' until it fails. It then shrinks the "
                 + "schedule, writes smallest.json5 and a report, and exits with 3.",
+            "'judge set FILE' and 'judge register FILE' apply a built-in checker to a saved history, and exit with "
+                + "3 if its operations contradict each other.",
             "With --backend namespaces, each node is a host of its own, and faults also affect the sockets that "
                 + "programs open themselves. This needs no root, but exits with 77 where user namespaces are forbidden.",
             "If both experiments have 'repeat', 'diff' compares the means over their seeds, and "
@@ -768,21 +773,29 @@ let commandTable: [CommandSpecification] = [
                 + "IP:PORT, or a port on loopback. The conditions apply in both directions unless "
                 + "--direction is given; 'out' leads to the server. On Ctrl-C, it prints the "
                 + "requested and realized effects.",
-            "'agent' is the process that 'run' starts for each node.",
+            "'agent' is the process that 'run' starts for each node, and 'hosts' serves the pytest fixture 'lab'.",
         ],
         examples: [
+            "huddle lab exec 'rtt 80ms loss 2% rate 5Mbit/s' -- curl http://localhost:8000/",
             "huddle lab sweep --loss 0%,5%,20% --rtt 10ms,100ms --out results",
             "huddle lab run first.json5 --backend ssh --hosts ada,bob",
             "huddle lab hunt counter.json5 --allow-programs --for 5min",
             "huddle lab relay --listen 9000 --to 2112 --fault 'rtt 80ms loss 2%'",
         ],
-        operandCount: 1...3,
-        verbs: ["sweep", "new", "check", "run", "hunt", "diff", "relay", "agent"],
+        operandCount: 1...Int.max,
+        verbs: [
+            "exec", "sweep", "new", "check", "run", "hunt", "judge", "diff", "relay", "agent",
+            "hosts",
+        ],
         options: [
             .value("--out", "DIR", "write the results and report.html to this folder"),
             .flag("--pcap", "also write each node's decrypted packets to that folder"),
             .flag("--allow-programs", "run, hunt: let the file start the commands that it names"),
-            .value("--seed", "N", "seed of the faults (default: the file's, or 1; hunt: random)"),
+            .value(
+                "--seed",
+                "N",
+                "seed of the faults (default: the file's, or 1; exec, hunt: random)"
+            ),
             .value("--runs", "N", "hunt: stop after this many runs have passed (default: 100)"),
             .value("--for", "TIME", "hunt: search for this long instead"),
             .value("--jobs", "N", "hunt: runs at a time (default: as the machine keeps up)"),
@@ -844,7 +857,7 @@ let commandTable: [CommandSpecification] = [
             "The seed chooses the room size, policy and duration unless you set them. With "
                 + "'--layer consensus', --time covers the whole run including recovery, and "
                 + "defaults to 120s. '--shrink 0s' turns minimizing off.",
-            "The Simulation page of the manual describes scenario and script files.",
+            "The manual's page Simulating Huddle's protocols describes scenario and script files.",
             "Exits with 1 if an invariant or a scenario fails, and with 2 for an invalid "
                 + "file.",
         ],

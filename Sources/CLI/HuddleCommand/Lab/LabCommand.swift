@@ -18,6 +18,9 @@ enum LabCommand {
         ),
         "diff": ("DIR DIR", ["--fail-over", "--strict", "--metrics"]),
         "relay": ("", ["--listen", "--to", "--fault", "--direction", "--seed"]),
+        "exec": ("CONDITIONS...", ["--direction", "--seed"]),
+        "judge": ("set|register FILE", []),
+        "hosts": ("NAME...", ["--out", "--seed"]),
         "agent": ("", ["--remote"]),
     ]
 
@@ -31,7 +34,10 @@ enum LabCommand {
             throw .usage("'huddle lab \(verb)' does not take \(foreign)", command: "lab")
         }
         let count: Int = invocation.operands.count - 1
-        guard count == operands.split(separator: " ").count || verb == "new" && count == 0 else {
+        guard
+            count == operands.split(separator: " ").count || verb == "new" && count == 0
+                || operands.hasSuffix("...")
+        else {
             throw .usage(
                 "'huddle lab \(verb)' takes \(operands.isEmpty ? "only options" : operands)",
                 command: "lab"
@@ -45,6 +51,22 @@ enum LabCommand {
         case "hunt": return try await HuntCommand.run(invocation)
         case "diff": return try DiffCommand.run(invocation)
         case "relay": return try await RelayCommand.run(invocation)
+        case "exec": try ExecCommand.run(invocation)
+        case "judge": return try JudgeCommand.run(invocation)
+        case "hosts":
+            guard let logs = invocation.value("--out") else {
+                throw .usage(
+                    "'huddle lab hosts' needs --out DIR for the hosts' logs",
+                    command: "lab"
+                )
+            }
+            Signals.release()
+            var session: HostSession = try HostSession(
+                names: Array(invocation.operands.dropFirst()),
+                logs: RunDirectory(logs),
+                seed: try invocation.number("--seed", in: 0...UInt64.max) ?? 1
+            )
+            try await session.run()
         default:
             try await AgentProcess.run(isRemote: invocation.has("--remote"), version: Usage.version)
         }

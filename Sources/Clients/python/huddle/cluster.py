@@ -19,19 +19,24 @@ from .node import Peer, Peers
 __all__ = ["Cluster", "LocalNode"]
 
 
+def find_program(program: str | None) -> str:
+    """Returns the absolute path of `huddle`."""
+    found = shutil.which(program or os.environ.get("HUDDLE_PROGRAM") or "huddle")
+    if not found:
+        raise HuddleError("notInstalled", "cannot find the huddle program",
+                          "install it, or set HUDDLE_PROGRAM to its path")
+    return os.path.abspath(found)
+
+
 class Cluster:
     """A room of `huddle up` processes, which end with the cluster, or with this process if it is killed."""
 
     def __init__(self, program: str | None = None) -> None:
-        found = shutil.which(program or os.environ.get("HUDDLE_PROGRAM") or "huddle")
-        if not found:
-            raise HuddleError("notInstalled", "cannot find the huddle program",
-                              "install it, or set HUDDLE_PROGRAM to its path")
         self.nodes: list[LocalNode] = []
         #: The faults that nodes get which start later.
         self._conditions = ""
         self._sides: list[list[LocalNode]] = []
-        self._command = [os.path.abspath(found), "up", "--loopback", "--json", f"--parent={os.getpid()}"]
+        self._command = [find_program(program), "up", "--loopback", "--json", f"--parent={os.getpid()}"]
         # The path of a socket must be short, and /tmp/huddle-NUMBER is reserved for the user with that ID.
         self._folder = Path(tempfile.mkdtemp(prefix="huddle-mesh-", dir="/tmp"))
         # A node ends with the thread that started it, so one thread starts them all.
