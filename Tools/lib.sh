@@ -10,7 +10,7 @@ needed_packages=(libsodium-dev libqrencode-dev libmicrohttpd-dev libgnutls28-dev
 test_packages=(iproute2 python3 mpv ffmpeg dbus-daemon playerctl openssl zbar-tools zsh fish groff-base
     openssh-server openssh-client nftables procps wireguard-go wireguard-tools python3-dbus python3-gi
     chromium chromium-driver python3-selenium tshark tcpdump gcc xdg-user-dirs systemd
-    iputils-ping iperf3 redis-server redis-sentinel etcd-server)
+    iputils-ping iperf3 redis-server redis-sentinel etcd-server nats-server)
 
 # The latest release, with which Tools/check-api compares, and the commit whose files are not linted.
 # shellcheck disable=SC2034 # Used by the scripts that source this one.

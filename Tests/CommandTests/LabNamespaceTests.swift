@@ -7,9 +7,9 @@ import Testing
     .sideBySide,
     .enabled(
         if: system(
-            "PATH=$PATH:/usr/sbin; unshare -Urn ip link >/dev/null && which ping iperf3 redis-sentinel etcd >/dev/null"
+            "PATH=$PATH:/usr/sbin; unshare -Urn ip link >/dev/null && which ping iperf3 redis-sentinel etcd nats-server >/dev/null"
         ) == 0,
-        "needs user namespaces, ping, iperf3, Redis and etcd"
+        "needs user namespaces, ping, iperf3, Redis, etcd and NATS"
     )
 )
 struct LabNamespaceTests {
@@ -21,6 +21,11 @@ struct LabNamespaceTests {
         "tcp.delivered >= 80",
         "tcp.missing == 0", "tcp.time.max < 60s", "tcp.goodput > 1kbit/s", "tcp.bytes >= 48002B",
         "tcp.hash_ok == 1",
+    ]
+
+    /// These hold for a queue that CoDel manages, and fail for one that only grows.
+    static let queueExpectations = [
+        "queue.delay.p90 < 500ms", "queue.marks > 0", "queue.drops < 5",
     ]
 
     /// Runs an experiment on the hosts `a`, `b` and `c`, with the results in `out`.
@@ -121,11 +126,156 @@ struct LabNamespaceTests {
             ? #"between: ["\#(peer)", "*"], delay: "5ms""# : #"shape: "isolate:\#(peer)""#
         let outcome = try run(
             #"duration: "6s", workload: [\#(Self.client)], timeline: [{ at: "1s", fault: "\#(kind)", \#(scope) }]"#,
-            script: "while :; do ping -c 1 -W 1 b >/dev/null || true; sleep 0.1; done",
+            script:
+                "trap 'exit 0' TERM; while :; do ping -c 1 -W 1 b >/dev/null || true; sleep 0.1; done",
             in: home
         )
         #expect(outcome.code == (peer == "b" ? 0 : 1), "\(outcome.output)\(outcome.errors)")
         #expect(outcome.output.contains("no packet of a program") == (peer == "c"))
+    }
+
+    @Test(
+        "no packet crosses a link until a program uses Huddle, which then works despite a partition"
+    )
+    func roomOnDemand() throws {
+        let home = try Home()
+        defer { home.remove() }
+        let outcome = try run(
+            #"duration: "4s", workload: [\#(Self.client)], timeline: [{ at: "0s", fault: "partition", shape: "isolate:c" }]"#,
+            script: """
+                trap '' TERM; sleep 1; grep '^Udp: 0 0 0 0 ' /proc/net/snmp
+                huddle values set key 1; test "$(huddle values get key)" = 1; ping -c 1 -W 0.1 c || true
+                """,
+            in: home
+        )
+        #expect(outcome.code == 0, "\(outcome.output)\(outcome.errors)")
+    }
+
+    @Test(
+        "a run that nothing judges is invalid if its command is cut short",
+        arguments: [("sleep 600", 1), ("trap 'exit 0' TERM; sleep 600 & wait", 0)]
+            as [(String, Int32)]
+    )
+    func cutShort(script: String, code: Int32) throws {
+        let home = try Home()
+        defer { home.remove() }
+        let program = Self.client.replacing("grace:", with: "ready: true, grace:")
+        let outcome = try run(
+            #"duration: "1s", workload: [\#(program)]"#,
+            script: script.replacing("sleep", with: #"echo '{"ready": true}'; sleep"#),
+            in: home
+        )
+        #expect(
+            outcome.code == code
+                && outcome.output.contains("before it had finished") == (code == 1),
+            "\(outcome.output)"
+        )
+    }
+
+    @Test(
+        "a fault finds the leader that most hosts name, and no other",
+        arguments: [
+            (
+                #"leader: ["sh", "-c", "test $HUDDLE_NODE = a && echo a || echo 10.77.0.3"],"#,
+                #""target":"c""#
+            ),
+            (#"leader: ["echo", "nobody"],"#, "printed 'nobody'"), ("", "no program uses Huddle"),
+        ]
+    )
+    func leader(key: String, result: String) throws {
+        let home = try Home()
+        defer { home.remove() }
+        let outcome = try run(
+            """
+            duration: "3s", \(key) timeline: [{ at: "0.5s", fault: "kill", node: "leader" }],
+            workload: [{ kind: "server", command: ["sleep", "600"] }]
+            """,
+            in: home
+        )
+        #expect(
+            try (outcome.output + home.shell("cat out/history.ndjson")).contains(result),
+            "\(outcome.output)"
+        )
+        #expect((outcome.code == 0) == result.contains("target"))
+    }
+
+    @Test(
+        "a server that stops at a disk error starts again, and a fault that fails no call is invalid",
+        arguments: ["disk-full", "sync-error"]
+    )
+    func diskFaults(kind: String) throws {
+        let home = try Home()
+        defer { home.remove() }
+        let outcome = try run(
+            """
+            duration: "6s", workload: [{ kind: "server", from: "a", command: ["sh", "-e", "p.sh"] }],
+            timeline: [{ at: "0.5s", fault: "\(kind)", node: "a", for: "3s" }, { at: "1s", fault: "\(kind)", node: "b" }]
+            """,
+            script:
+                "echo started; while :; do echo x >>$HUDDLE_DATA/f; sync $HUDDLE_DATA/f; sleep 0.1; done",
+            in: home
+        )
+        #expect(
+            outcome.output.contains("after a disk error") && !outcome.output.contains("FAILED"),
+            "\(outcome.output)"
+        )
+        #expect(
+            outcome.code == 1
+                && outcome.output.matches(of: /at ([\d.]+) s failed no call/).map { Double($0.1) }
+                    == [1]
+        )
+        #expect(try home.shell("grep -c started out/a.log") == "2\n")
+    }
+
+    @Test(
+        "transfers of two hosts share a bottleneck, whose marks keep its queue short",
+        arguments: [true, false]
+    )
+    func bottleneck(isManaged: Bool) throws {
+        let home = try Home()
+        defer { home.remove() }
+        let queue = isManaged ? #"queue: "10s", aqm: "codel", ecn: true"# : #"queue: "700ms""#
+        let outcome = try run(
+            """
+            duration: "8s", bottlenecks: [{ to: "c", rate: "2Mbit/s", \(queue) }],
+            workload: [{ kind: "bulk", lane: "tcp", congestion: "reno", from: ["a", "b"], to: "c" }],
+            expect: \(Self.queueExpectations + ["tcp.bytes <= 2MB", "tcp.hash_ok == 1"])
+            """,
+            in: home
+        )
+        let verdicts = outcome.output.matches(of: /(passed|FAILED)  \w+\./).map { $0.1 == "passed" }
+        #expect(
+            verdicts == [isManaged, isManaged, isManaged, true, true],
+            "\(outcome.output)\(outcome.errors)"
+        )
+        #expect(outcome.output.contains("tcp.goodput(b, c)"))
+    }
+
+    @Test(
+        "in the examples, NATS loses writes in a power cut, and etcd's serializable reads are stale",
+        arguments: [
+            (
+                "PowerCut/nats", #"at: "3s", fault: "power-cut", restart: "0.5s""#,
+                "acknowledged elements are lost"
+            ),
+            (
+                "StaleReads/etcd", #"at: "1s", fault: "partition", shape: "isolate:n1", for: "9s""#,
+                "no order of these"
+            ),
+        ]
+    )
+    func checkerExample(file: String, fault: String, finding: String) throws {
+        let home = try Home()
+        defer { home.remove() }
+        let output = try home.shell(
+            """
+            cp "$(dirname '\(Self.root)/Sources/Examples/\(file)')"/* .
+            sed -i -z 's/faults: {[^}]*}/timeline: [{ \(fault) }]/; s/duration: "[0-9]*s"/duration: "20s"/' *.json5
+            huddle lab run *.json5 --allow-programs --out out || test $? = 3
+            grep -q 'class="witness"' out/report.html
+            """
+        )
+        #expect(output.contains(finding), "\(output)")
     }
 
     @Test("a kill resets connections, and a power cut is silent", arguments: ["kill", "power-cut"])
@@ -137,7 +287,7 @@ struct LabNamespaceTests {
             duration: "9s", timeline: [{ at: "5s", fault: "\(fault)", node: "b" }], workload: [\(Self.client),
               { kind: "server", from: "b", command: ["redis-server", "--protected-mode", "no", "--save", ""], ready: ["redis-cli", "ping"] }]
             """,
-            script: "redis-cli -h b blpop nothing 0 2>&1 | cat",
+            script: "trap 'exit 0' TERM; redis-cli -h b blpop nothing 0 2>&1 | cat",
             in: home
         )
         #expect(outcome.code == 0, "\(outcome.output)\(outcome.errors)")
