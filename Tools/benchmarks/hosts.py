@@ -1,14 +1,17 @@
 """Measures how true the links of the namespaces backend are, and how Huddle shares one with TCP."""
 
 import csv
+import itertools
 import json
 import math
 import os
 import re
+import socket
 import statistics
 import subprocess
 import sys
 import tempfile
+import timeit
 from pathlib import Path
 from typing import Any
 
@@ -52,6 +55,44 @@ def iperf(huddle: str, folder: Path) -> bool:
     return rate >= 90
 
 
+def execute(huddle: str, _: Path) -> bool:
+    """Measures `huddle lab exec` against a server on loopback."""
+    def behind(conditions: str, *command: str) -> str:
+        return subprocess.check_output([huddle, "lab", "exec", conditions, "--", *command], text=True)
+
+    starts = timeit.repeat(lambda: behind("rtt 20ms", "true"), number=1, repeat=10)
+    pings = behind("rtt 20ms", "sh", "-c", "ping -c 500 -i 0.01 $HUDDLE_MACHINE")
+    times = sorted(map(float, re.findall(r"time=([\d.]+)", pings)))
+    with socket.create_server(("127.0.0.1", 0)) as free:
+        port = str(free.getsockname()[1])
+    rates = []
+    for way in "--interval=0", "--reverse":
+        command = ["iperf3", "--server", "--one-off", "--forceflush", "--bind", "127.0.0.1", "--port", port]
+        with subprocess.Popen(command, stdout=subprocess.PIPE) as server:
+            assert server.stdout and server.stdout.readline()
+            report = behind("rtt 20ms rate 500Mbit/s", "iperf3", "-Jc", "127.0.0.1", "-p", port, way)
+            server.communicate()
+        rates.append(json.loads(report)["end"]["sum_received"]["bits_per_second"] / 1e6)
+    print(f"lab exec: starts in {statistics.median(starts):.3f} s, at most {max(starts):.3f} s;"
+          f" ping over 20 ms: median {statistics.median(times)} ms, p99 {times[len(times) * 99 // 100]} ms;"
+          f" iperf3 over 500 Mbit/s: {rates[0]:.0f} up, {rates[1]:.0f} down")
+    return max(starts) < 0.5 and abs(statistics.median(times) - 20) <= 1 and min(rates) >= 450
+
+
+def codel(huddle: str, folder: Path) -> bool:
+    medians = []
+    for congestion, aqm in itertools.product(["cubic", "bbr"], ["taildrop", "codel"]):
+        flows = {"kind": "bulk", "lane": "tcp", "congestion": congestion, "from": ["a", "b"], "to": "c"}
+        out = run(huddle, folder, duration="12s", warmup="2s", nodes=["a", "b", "c"], workload=[flows],
+                  links=[{"rtt": "20ms"}],
+                  bottlenecks=[{"to": "c", "rate": "10Mbit/s", "queue": "200ms", "aqm": aqm}])
+        metrics = json.loads((out / "result.json").read_text())["runs"][0]["metrics"]
+        print(f"two {congestion} flows over 10 Mbit/s with {aqm}: queue {metrics['queue.delay.p50']} ms;",
+              *(f"{metrics[f'tcp.goodput({host}, c)'] / 1e6:.1f}" for host in "ab"), "Mbit/s")
+        medians += [metrics["queue.delay.p50"]] if aqm == "codel" else []
+    return bool(max(medians) < 20)
+
+
 def shares(huddle: str, folder: Path, congestion: str, seed: int) -> list[float]:
     """Returns Huddle's share of each second on a link that loses 2 % from 6 to 12 s."""
     out = run(huddle, folder, duration="24s", seed=seed, links=[{"rtt": "20ms", "rate": "20Mbit/s"}],
@@ -77,7 +118,7 @@ def share(huddle: str, folder: Path) -> bool:
 
 
 if __name__ == "__main__":
-    measurements = {measure.__name__: measure for measure in (ping, iperf, share)}
+    measurements = {measure.__name__: measure for measure in (ping, iperf, execute, codel, share)}
     if unknown := set(sys.argv[2:]) - set(measurements):
         sys.exit(f"unknown measurement {unknown.pop()}; choose from {', '.join(measurements)}")
     with tempfile.TemporaryDirectory() as scratch:

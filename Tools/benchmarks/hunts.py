@@ -13,7 +13,8 @@ from typing import Any
 
 ROOT = Path(__file__).resolve().parents[2]
 FOLDERS = {"counter": "Sources/Examples/Counter", "lock": "Tests/CommandTests/Hunts",
-           "reader": "Tests/CommandTests/Hunts", "redis": "Sources/Examples/LostWrites"}
+           "reader": "Tests/CommandTests/Hunts", "redis": "Sources/Examples/LostWrites",
+           "nats": "Sources/Examples/PowerCut", "etcd": "Sources/Examples/StaleReads"}
 TRIES, SECONDS, FAULTS, RUNS = 5, 300, 3, 40
 
 
@@ -34,7 +35,8 @@ def finds_bug(huddle: str, file: Path, faults: int) -> bool:
     for _ in range(TRIES):
         summary, seconds = hunt(huddle, file, "--for", f"{SECONDS}s")
         finding = summary.get("finding")
-        if finding and finding["check"]["expectation"].startswith("the check") and seconds <= SECONDS:
+        is_meant = finding and finding["check"]["expectation"].startswith(("the check", "the history"))
+        if is_meant and seconds <= SECONDS:
             times.append(seconds)
             sizes.append(len(finding["faults"]))
         print(f"  {seconds:.0f} s, {summary['passedRuns']} runs passed; {finding}", flush=True)
@@ -56,6 +58,11 @@ def measure(huddle: str, name: str) -> bool:
         if name == "redis":
             return all([finds_bug(huddle, file, 2), passes(huddle, file.with_stem("etcd"), 20)])
         is_found = finds_bug(huddle, file, FAULTS)
+        if name == "nats":
+            return is_found
+        if name == "etcd":
+            file.write_text(file.read_text().replace('"serializable"]', '"linearizable"]'))
+            return passes(huddle, file, 20) and is_found
         file.write_text(file.read_text().replace(f'"{name}.py"]', f'"{name}.py", "--fixed"]'))
         return passes(huddle, file, RUNS) and is_found
 
