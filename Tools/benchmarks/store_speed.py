@@ -132,8 +132,9 @@ def main() -> bool:
     options = parser.parse_args()
     if not 0 < options.keys <= min(IMPORTED_KEYS, capacity(options.bytes)) - LISTED_KEYS:
         parser.error(f"so many keys, and {LISTED_KEYS:,} for the list, do not fit into a session")
-    starters: list[Callable[[], AbstractContextManager[Store]]] = []
-    starters.append(stores.floor if options.floor else stores.huddle)
+    starters: list[Callable[[], AbstractContextManager[Store]]] = [stores.huddle]
+    if options.floor:
+        starters = [stores.floor]
     starters += ([partial(stores.huddle, options.beside, "Other")] if options.beside
                  else [partial(stores.nats, options.folder), partial(stores.etcd, options.folder)])
     load = Workload(options.keys, options.bytes)
