@@ -21,16 +21,16 @@ struct SimOptionsTests {
         #expect(try parse("--script -").script == "-")
     }
 
-    @Test func runsTheReadmeScenario() throws {
+    @Test func runsTheManualsScenario() throws {
         let path = #filePath.replacing(
             "Tests/CommandTests/SimOptionsTests.swift",
-            with: "README.md"
+            with: "Sources/API/Huddle/Huddle.docc/ProtocolSimulation.md"
         )
-        let readme = try String(contentsOfFile: path, encoding: .utf8)
-        let scenario = String(try #require(readme.firstMatch(of: /```text\n([^`]*)/)).1)
+        let page = try String(contentsOfFile: path, encoding: .utf8)
+        let scenario = String(try #require(page.firstMatch(of: /```\n(scenario [^`]*)/)).1)
         for text in [scenario, "\u{feff}" + scenario.replacing("\n", with: "\r\n")] {
             let outcome = try Program.run(["sim", "--scenario", "-"], input: text)
-            #expect(outcome.output.contains("failover  ok"), "\(outcome.errors)")
+            #expect(outcome.output.contains("isolated  ok"), "\(outcome.errors)")
         }
     }
 
