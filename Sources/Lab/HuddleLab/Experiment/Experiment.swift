@@ -46,7 +46,7 @@ package struct Experiment: Sendable {
     /// The command that prints the programs' own leader.
     private(set) var leaderCommand: [String]?
     private(set) var bottlenecks: [Bottleneck] = []
-    /// Whether the cells differ in more than their links; this is then the first, and ``fixed`` makes each.
+    /// Whether the cells differ in more than their links; this is then the first, and `fixed` makes each.
     let hasVariables: Bool
     /// The commands that the runs start.
     package private(set) var commands: [String] = []
