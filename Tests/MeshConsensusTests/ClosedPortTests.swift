@@ -30,6 +30,26 @@ import Testing
         #expect(cluster.failures.isEmpty)
     }
 
+    @Test(
+        "a side names the voter that it has dropped, at once and after a pause",
+        arguments: [false, true]
+    )
+    func missingVoter(isReported: Bool) throws {
+        var cluster = Cluster(seed: 1, count: 2)
+        cluster.form()
+        #expect(cluster.settle([0, 1]) == true)
+        cluster.run(for: .seconds(1))
+        cluster.crash(0)
+        if isReported { report(0, to: [1], in: &cluster) }
+        for _ in 0..<100 where !cluster.isOneView([1]) { cluster.run(for: .milliseconds(20)) }
+        try #require(cluster.isOneView([1]))
+        if !isReported {
+            cluster.pause(1, for: .milliseconds(350))
+            cluster.run(for: .milliseconds(400))
+        }
+        #expect(cluster.nodes[1].consensus.quorumGap?.voters == [cluster.nodes[0].process.voter])
+    }
+
     @Test("false reports cause no election", arguments: [2, 3, 5], UInt64(1)...3)
     func forged(count: Int, seed: UInt64) throws {
         var cluster = Cluster(seed: seed, count: count)

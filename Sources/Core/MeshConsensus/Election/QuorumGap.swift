@@ -9,7 +9,13 @@ package struct QuorumGap: Hashable, Sendable {
 
     /// Returns `nil` if the processes that are heard are a quorum of every required configuration.
     init?(_ context: Context) {
-        let tags: [UInt64] = [context.me.tag] + Quorum.heard(context)
+        // A peer that the view has dropped must have sent something since. The failure detector is more
+        // lenient: it forgives all silence after a pause, and its timeout outlasts a closed port's report.
+        let since: Instant = max(context.log.viewSince, context.now - context.detection.longest)
+        let peers: [UInt64] = Quorum.heard(context).filter { tag in
+            context.view?.member(tag: tag) != nil || context.peers[tag]?.lastPacket ?? since > since
+        }
+        let tags: [UInt64] = [context.me.tag] + peers
         let stale: [UInt64] = Quorum.stale(context)
         let unmet: PrimaryConfiguration? = context.log.required.first {
             !Quorum.isMet([$0], by: tags, stale: stale, or: [], context)

@@ -6,6 +6,8 @@ struct Link: Sendable {
     /// Whether an authenticated connection is up.
     private(set) var isReachable: Bool = false
     /// When any packet of the process arrived, directly or relayed.
+    private(set) var lastPacket: Instant
+    /// The same, or the end of this process's last pause if that is later.
     private(set) var lastHeard: Instant
     var detector: FailureDetector
     var timer: RoundTripTimer = RoundTripTimer()
@@ -22,7 +24,10 @@ struct Link: Sendable {
     private var served: (index: UInt64, repeats: Int, time: Instant)
 
     init(process: ProcessID, now: Instant) {
-        (self.process, lastHeard, served) = (process, now, (0, 0, now - Timeout.longAgo))
+        self.process = process
+        lastPacket = now
+        lastHeard = now
+        served = (0, 0, now - Timeout.longAgo)
         detector = FailureDetector(now: now)
         (path, beacon) = (RelayPath(now: now), BeaconTimer(now: now))
     }
@@ -75,6 +80,7 @@ struct Link: Sendable {
 
     /// Records a packet, and returns whether it disproves a recent eviction.
     mutating func recordPacket(isDirect: Bool, now: Instant) -> Bool {
+        lastPacket = now
         lastHeard = now
         if isDirect { path.didHearDirectly(now: now) }
         return detector.recordPacket(now: now)
