@@ -108,7 +108,9 @@ package struct Experiment: Sendable {
     }
 
     private init(_ file: JSON5, folder: String, traces: TraceLibrary) throws(FileError) {
-        (source, self.folder, self.traces) = (file, folder, traces)
+        source = file
+        self.folder = folder
+        self.traces = traces
         repeats = try file["repeat"]?.integer(in: 1...Matrix.runLimit) ?? 1
         let matrix: Matrix = try Matrix(of: file, repeats: repeats)
         let root: JSON5 = matrix.expand(file)

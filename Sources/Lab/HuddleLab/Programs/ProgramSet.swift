@@ -29,7 +29,7 @@ final class ProgramSet: Sendable {
     /// Sets the start of the run; what the programs do before it has the time zero.
     func setOrigin(_ time: Instant) { origin.withLock { $0 = time } }
 
-    /// Begins to follow the programs' writes, if the plan asks for that.
+    /// Begins to follow the programs' writes, if a fault may concern them.
     func attachDisk(for plan: AgentPlan, output: @escaping @Sendable (Record) -> Void) {
         if plan.watchesDisk, let home = plan.home {
             disk.attach(to: home, emit: emitter(for: plan, output))

@@ -27,54 +27,6 @@ struct AgentRequest: Codable, Sendable {
     }
 }
 
-/// What one incarnation of a node is told at its start.
-struct AgentPlan: Codable, Sendable {
-    /// What a node needs to know if it has a network of its own, whose links a switch impairs.
-    struct Host: Codable, Sendable {
-        /// The words before each command, which give it the user's own ID.
-        let commandPrefix: [String]
-    }
-
-    let index: Int
-    /// The names of all nodes.
-    let names: [String]
-    let identitySeed: [UInt8]
-    /// The seed of the run, for its programs.
-    let seed: UInt64
-    let faultSeed: UInt64
-    let requiresMajority: Bool
-    let duration: Double
-    let workloads: [Workload]
-    /// The conditions of the link from each node; faults are applied on receipt.
-    let links: [[LinkPhase]]
-    var traces: [TraceFile]
-    let isDurable: Bool
-    let capturesPackets: Bool
-    /// The programs of this node, by their index in the experiment.
-    var programs: [Int: Program]
-    /// Whether a check reads the programs' JSON lines, so that none may be left out.
-    let isHistoryChecked: Bool
-    /// The folder in which they run, if the node's machine has it.
-    let workingFolder: String
-    /// The node's own files, which outlive an incarnation.
-    var home: String?
-    var host: Host?
-    var incarnation: Int = 0
-    /// A restarted node takes its former port, so that the others' rules still match it.
-    var port: UInt16 = 0
-    /// Whether the node stays out of the room, and off the network, until the runner connects it.
-    var standsBy: Bool = false
-    /// Whether a fault may concern the programs' files, so that their writes must be followed.
-    var watchesDisk: Bool = false
-    /// Whether a built-in checker needs to know closely when each line was printed.
-    var timesLines: Bool = false
-    /// Whether a link can mark packets, so that the host's TCP should allow that.
-    var usesECN: Bool = false
-    var bottlenecks: [Bottleneck] = []
-
-    var name: String { names[index] }
-}
-
 /// How the other nodes reach and recognize a node.
 struct AgentContact: Codable, Sendable {
     let address: String

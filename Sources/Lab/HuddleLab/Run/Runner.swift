@@ -22,8 +22,7 @@ struct Runner {
     private var origin: Instant?
     /// Whether the nodes have been told to enter the room.
     private var hasRoom: Bool = false
-    /// The node that each active fault affects, and the directions that partitions block.
-    private var active: [Int: (node: Int, cuts: [NodePair])] = [:]
+    private var active: ActiveFaults
 
     init(
         _ experiment: Experiment,
@@ -33,43 +32,25 @@ struct Runner {
         files: RunFiles?,
         progress: @escaping @Sendable (String) -> Void
     ) {
-        (self.experiment, self.backend, self.progress) = (experiment, backend, progress)
-        let all: Range<Int> = experiment.nodes.all.indices
-        recorder = Recorder(nodeCount: all.count)
-        (self.files, longestDelay) = (files, links.longestDelay)
-        (agents, offsets) = (all.map { _ in nil }, all.map { _ in 0 })
-        let usesECN: Bool =
-            links.conditions.values.contains(where: \.usesECN)
-            || experiment.bottlenecks.contains(where: \.usesECN)
-        plans = all.map { node in
-            var random: SeededGenerator = SeededGenerator(seed: seed).stream("faults", UInt64(node))
-            return AgentPlan(
-                index: node,
-                names: experiment.nodes.all,
-                identitySeed: backend.identitySeed(of: node),
+        self.experiment = experiment
+        self.backend = backend
+        self.progress = progress
+        self.files = files
+        recorder = Recorder(nodeCount: experiment.nodeCount)
+        active = ActiveFaults(of: experiment.timeline, nodeCount: experiment.nodeCount)
+        longestDelay = links.longestDelay
+        plans = experiment.nodes.all.indices.map { node in
+            AgentPlan(
+                node: node,
+                of: experiment,
+                links: links,
                 seed: seed,
-                faultSeed: random.next(),
-                requiresMajority: experiment.requiresMajority,
-                duration: experiment.duration,
-                workloads: experiment.workloads,
-                links: all.map { links.phases[NodePair(from: $0, to: node)] ?? [] },
-                traces: experiment.traces.files,
-                isDurable: experiment.isDurable,
-                capturesPackets: files?.capturesPackets == true,
-                programs: Dictionary(
-                    uniqueKeysWithValues: zip(0..., experiment.programs).filter {
-                        $0.1.nodes.contains(node)
-                    }
-                ),
-                isHistoryChecked: experiment.isHistoryChecked,
-                workingFolder: experiment.folder,
-                standsBy: experiment.formsRoomOnDemand,
-                watchesDisk: experiment.timeline.faults.contains(where: \.kind.concernsDisk),
-                timesLines: experiment.model != nil,
-                usesECN: usesECN,
-                bottlenecks: experiment.bottlenecks
+                identitySeed: backend.identitySeed(of: node),
+                capturesPackets: files?.capturesPackets == true
             )
         }
+        agents = plans.map { _ in nil }
+        offsets = plans.map { _ in 0 }
     }
 
     /// Returns the records in order of time; no node is left running, whatever the outcome.
@@ -150,11 +131,8 @@ struct Runner {
 
     /// The nodes that run and are not paused.
     private var awakeNodes: [Int] {
-        let paused: [Int] = active.filter { experiment.timeline.faults[$0.key].kind == .pause }.map(
-            \.value.node
-        )
         let nodes: [Recorder.Status] = recorder.nodes
-        return agents.indices.filter { !nodes[$0].isDown && !paused.contains($0) }
+        return agents.indices.filter { !nodes[$0].isDown && !active.isPaused($0) }
     }
 
     /// Starts the servers, or the programs that say when they are ready, and waits until they are.
@@ -272,10 +250,7 @@ struct Runner {
         guard let node = fault.node ?? leader ?? (fault.aimsAtLeader ? nil : 0),
             fault.kind == .partition || fault.kind == .link || !nodes[node].isDown
         else { return }
-        active[index] = (
-            node,
-            fault.kind == .partition ? fault.blocked(around: node, nodeCount: nodes.count) : []
-        )
+        active.begin(index, at: node)
         record(.began(fault: index), node: node)
         switch fault.kind {
         case .partition: await updateCuts()
@@ -297,7 +272,7 @@ struct Runner {
     }
 
     private mutating func end(_ index: Int) async throws(Failure) {
-        guard let node = active.removeValue(forKey: index)?.node else { return }
+        guard let node = active.end(index) else { return }
         record(.ended(fault: index), node: node)
         if experiment.timeline.faults[index].kind.stopsNode {
             await kill(node)
@@ -317,19 +292,12 @@ struct Runner {
 
     private func updateDisk(of node: Int) async {
         guard plans[node].watchesDisk, !plans[node].programs.isEmpty else { return }
-        let faults: [DiskFault] = active.compactMap { index, effect in
-            let kind: Fault.Kind = experiment.timeline.faults[index].kind
-            return effect.node == node && kind.failsDisk
-                ? DiskFault(index: index, isFull: kind == .diskFull) : nil
-        }
-        await agents[node]?.send(.setDiskFaults(faults))
+        await agents[node]?.send(.setDiskFaults(active.diskFaults(of: node)))
     }
 
     private func updateCuts() async {
         for node in agents.indices {
-            let blockages: [Blockage] = active.sorted { $0.key < $1.key }.flatMap { fault, effect in
-                effect.cuts.filter { $0.to == node }.map { Blockage(fault: fault, sender: $0.from) }
-            }
+            let blockages: [Blockage] = active.blockages(toward: node)
             await agents[node]?.send(.block(blockages))
             linkSwitch?.block(blockages, toward: node)
         }

@@ -257,31 +257,3 @@ package struct HostSession {
         }
     }
 }
-
-extension AgentPlan {
-    /// The plan of a host without a node, whose programs come later.
-    fileprivate init(host: Int, of names: [String], seed: UInt64) {
-        var random: SeededGenerator = SeededGenerator(seed: seed).stream("faults", UInt64(host))
-        self.init(
-            index: host,
-            names: names,
-            identitySeed: [],
-            seed: seed,
-            faultSeed: random.next(),
-            requiresMajority: true,
-            duration: 7 * 86_400,
-            workloads: [],
-            links: names.indices.map {
-                $0 == host ? [] : [LinkPhase(start: -1, text: "", traceStart: 0)]
-            },
-            traces: [],
-            isDurable: false,
-            capturesPackets: false,
-            programs: [:],
-            isHistoryChecked: false,
-            workingFolder: FileManager.default.currentDirectoryPath
-        )
-        watchesDisk = true
-        usesECN = true
-    }
-}
