@@ -200,6 +200,40 @@ def test_a_power_cut_undoes_exactly_what_was_not_synced(lab):
     assert dict(zip(cases, contents)) == cases
 
 
+REPLACE = "f = file('d/tmp'); os.write(f, b'new'); os.fsync(f); os.rename('d/tmp', 'd/a'); "
+SYNC_FOLDER = "os.fsync(os.open('d', os.O_RDONLY)); "
+
+
+@pytest.mark.parametrize("code, files", [
+    (REPLACE, {"d/a": "old", "d/tmp": "new"}),
+    (REPLACE + SYNC_FOLDER, {"d/a": "new"}),
+    (REPLACE + "os.fsync(f)", {"d/a": "new"}),
+    (REPLACE + "os.sync()", {"d/a": "new"}),
+    ("os.write(file('d/tmp'), b'new'); os.rename('d/tmp', 'd/a')", {"d/a": ""}),
+    ("os.write(f, b'er'); os.remove('d/a'); os.rmdir('d')", {"d/a": "old"}),
+    ("os.remove('d/a'); " + SYNC_FOLDER, {}),
+    ("os.rename('d', b'\\xff')", {"d/a": "old"}),
+    ("os.rename('d/a', 'd/b'); file('d/a')", {"d/a": "", "d/b": "old"}),
+])
+def test_a_power_cut_undoes_renames_and_deletions_that_were_not_synced(lab, code, files):
+    disk = Disk(lab)
+    assert disk.do("os.mkdir('d'); f = file('d/a'); os.write(f, b'old'); os.fsync(f); " + code) == 0
+    # The kernel's memory outlives the program.
+    disk.host.restart()
+    with warnings.catch_warnings():
+        warnings.simplefilter("error")
+        contents = disk.after_power_cut(*files)
+    names = disk.host.run("sh", "-c", 'cd "$HUDDLE_DATA" && find * -type f').stdout.split()
+    assert dict(zip(files, contents)) == files and sorted(names) == sorted(files)
+
+
+def test_a_power_cut_keeps_the_files_that_the_test_has_made(lab):
+    disk = Disk(lab)
+    disk.do("os.fsync(file('a'))")
+    disk.host.run("sh", "-c", 'echo mine >"$HUDDLE_DATA/b"')
+    assert disk.after_power_cut("b") == ["mine\n"]
+
+
 def test_a_sync_of_the_file_system_keeps_writes(lab):
     disk = Disk(lab)
     disk.do("f = file('a'); os.write(f, b'kept'); ctypes.CDLL(None).syncfs(f)")

@@ -76,8 +76,9 @@ linux_file linux_file_at(const char *path) {
     struct statx status;
     if (statx(AT_FDCWD, path, 0, STATX_TYPE | STATX_INO | STATX_SIZE | STATX_BTIME, &status) < 0)
         return (linux_file){.error = errno};
-    if (!S_ISREG(status.stx_mode)) return (linux_file){.error = EINVAL};
+    if (!S_ISREG(status.stx_mode) && !S_ISDIR(status.stx_mode)) return (linux_file){.error = EINVAL};
     return (linux_file){
+        .is_directory = S_ISDIR(status.stx_mode),
         .device = (uint64_t)status.stx_dev_major << 32 | status.stx_dev_minor,
         .inode = status.stx_ino,
         .birth = status.stx_mask & STATX_BTIME ? status.stx_btime.tv_sec * 1000000000 + status.stx_btime.tv_nsec : 0,
@@ -131,7 +132,7 @@ static void locate(const struct seccomp_data *data, linux_file_call *call) {
     call->is_synced = flags & O_DSYNC || options & (RWF_DSYNC | RWF_SYNC);
 }
 
-/// Returns `false` for a call that concerns no regular file.
+/// Returns `false` for a call that neither concerns a regular file nor syncs a directory.
 static bool describe(const struct seccomp_data *data, linux_file_call *call) {
     call->kind = LINUX_SYNC_ALL;
     if (data->nr == SYS_sync || data->nr == SYS_syncfs) return true;
@@ -145,6 +146,7 @@ static bool describe(const struct seccomp_data *data, linux_file_call *call) {
         return true;
     }
     if (call->file.error != 0) return false;
+    if (call->file.is_directory && data->nr != SYS_fsync && data->nr != SYS_fdatasync) return false;
     switch (data->nr) {
     case SYS_fsync:
     case SYS_fdatasync: call->kind = LINUX_SYNC; break;

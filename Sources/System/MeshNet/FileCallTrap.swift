@@ -17,7 +17,7 @@ package struct FileIdentity: Hashable, Sendable {
     package init?(path: String) {
         // The call only reads the string.
         let file: linux_file = unsafe linux_file_at(path)
-        guard file.error == 0 else { return nil }
+        guard file.error == 0, !file.is_directory else { return nil }
         self.init(file)
     }
 }
@@ -31,6 +31,7 @@ package struct FileCall: Sendable {
         /// The file gets a shared mapping that can be written.
         case map
         case sync
+        case syncDirectory
         case syncAll
         /// The process does not let this one see its descriptors.
         case hidden
@@ -73,7 +74,7 @@ package final class FileCallTrap: Sendable {
         case LINUX_WRITE: .write(range, isSynced: call.is_synced)
         case LINUX_ALLOCATE: .allocate(range)
         case LINUX_MAP: .map
-        case LINUX_SYNC: .sync
+        case LINUX_SYNC: call.file.is_directory ? .syncDirectory : .sync
         case LINUX_SYNC_ALL: .syncAll
         case LINUX_HIDDEN: .hidden
         default: nil

@@ -12,6 +12,12 @@ package struct FilePath: Hashable, Sendable, CustomStringConvertible {
         case other
     }
 
+    /// What a name in a directory refers to.
+    package struct Inode: Codable, Equatable, Sendable {
+        package let number: UInt64
+        package let isDirectory: Bool
+    }
+
     package let bytes: [UInt8]
 
     package init(_ bytes: some Sequence<UInt8>) { self.bytes = Array(bytes.prefix { $0 != 0 }) }
@@ -92,6 +98,13 @@ package struct FilePath: Hashable, Sendable, CustomStringConvertible {
         }
     }
 
+    /// Does not follow a link.
+    package func inode() throws(FileError) -> Inode {
+        var status: stat = stat()
+        try check("stat", unsafe lstat(cString, &status))
+        return Inode(number: UInt64(status.st_ino), isDirectory: status.st_mode & S_IFMT == S_IFDIR)
+    }
+
     /// When the file was created, in Unix milliseconds; `nil` if the file system does not record that.
     package var createdMilliseconds: Int64? {
         let nanoseconds: Int64 = unsafe linux_created_nanoseconds(cString)
@@ -142,10 +155,16 @@ package struct FilePath: Hashable, Sendable, CustomStringConvertible {
     }
 
     /// Creates a private directory, which must not exist.
-    func createDirectory() throws(FileError) { try check("mkdir", unsafe mkdir(cString, 0o700)) }
+    package func createDirectory() throws(FileError) {
+        try check("mkdir", unsafe mkdir(cString, 0o700))
+    }
 
     func createLink(to target: FilePath) throws(FileError) {
         try check("symlink", unsafe symlink(target.cString, cString))
+    }
+
+    package func createHardLink(to target: FilePath) throws(FileError) {
+        try check("link", unsafe link(target.cString, cString))
     }
 
     /// What this symbolic link points to, or `nil` if it is none.

@@ -4,6 +4,7 @@ import Huddle
 import HuddleClient
 import HuddleConsole
 import MeshNet
+import MeshStore
 import MeshWire
 import Synchronization
 
@@ -24,6 +25,7 @@ final class HostDisk: Sendable {
         var files: [FileIdentity: UnsyncedFile] = [:]
         /// Stores through a mapping cannot be seen, so these files keep everything.
         var mapped: Set<FileIdentity> = []
+        var names: NameJournal?
         var memoryBytes: Int = 0
         var faults: [DiskFault] = []
         var effectiveFaults: Set<Int> = []
@@ -31,11 +33,12 @@ final class HostDisk: Sendable {
         var gaps: Set<Gap> = []
     }
 
-    /// The unsynced files by their paths.
+    /// What a kernel would keep in memory: the unsynced files by their paths, and the unsynced names.
     private struct Cache: Codable {
         static let fileName: String = "unsynced.json"
 
         var files: [String: UnsyncedFile] = [:]
+        var names: NameJournal?
     }
 
     /// A reason why some writes are not undone.
@@ -62,6 +65,7 @@ final class HostDisk: Sendable {
         state.withLock { state in
             state.home = home
             state.emit = emit
+            state.names = saved?.names ?? NameJournal(home: home)
             for (path, file) in saved?.files ?? [:] {
                 guard let identity = FileIdentity(path: path) else { continue }
                 state.files[identity] = file
@@ -91,7 +95,7 @@ final class HostDisk: Sendable {
     /// Leaves the unsynced writes to the next incarnation, as a kernel keeps them when its programs are killed.
     func detach() {
         let (cache, home, emit) = takeCache()
-        guard !cache.files.isEmpty else { return }
+        guard cache.names != nil else { return }
         do {
             try JSONEncoder().encode(cache).write(to: URL(filePath: "\(home)/\(Cache.fileName)"))
         } catch {
@@ -101,6 +105,8 @@ final class HostDisk: Sendable {
 
     /// Undoes all that was not synced; the programs must have ended.
     func cutPower() {
+        // A file that gets its name back must lose its unsynced writes too.
+        rollBackNames()
         let (cache, _, emit) = takeCache()
         guard !cache.files.isEmpty else { return }
         for (path, file) in cache.files {
@@ -115,11 +121,27 @@ final class HostDisk: Sendable {
         emit(.output(Data(note.utf8)))
     }
 
+    private func rollBackNames() {
+        let (journal, emit): (NameJournal?, Output) = state.withLock { ($0.names, $0.emit) }
+        guard let journal else { return }
+        guard journal.isKnown else {
+            return emit(.diskGap("the lab could not list the files at their last sync"))
+        }
+        do {
+            guard try journal.rollBack() else { return }
+            let note: String =
+                "huddle: the power cut has undone renames or deletions that no sync of a directory had followed\n"
+            emit(.output(Data(note.utf8)))
+        } catch {
+            emit(.diskGap("the lab cannot restore the names of the files: \(error)"))
+        }
+    }
+
     /// Forgets the unsynced files, and returns those that still have a name.
     private func takeCache() -> (cache: Cache, home: String, emit: Output) {
         state.withLock { state in
             var files: [FileIdentity: UnsyncedFile] = exchange(&state.files, with: [:])
-            var cache: Cache = Cache()
+            var cache: Cache = Cache(names: state.names.take())
             state.memoryBytes = 0
             for name in files.isEmpty ? [] : FileManager.default.subpaths(atPath: state.home) ?? []
             {
@@ -157,6 +179,7 @@ final class HostDisk: Sendable {
                 // The call may be a sync, and undoing a synced write would blame the program falsely.
                 Self.syncAll(&state)
             case .syncAll: Self.syncAll(&state)
+            case .syncDirectory: state.names?.commit()
             case .write, .allocate, .map, .sync:
                 guard Self.isOnDisk(call, &state) else { break }
                 var file: UnsyncedFile =
@@ -204,12 +227,14 @@ final class HostDisk: Sendable {
             }
             // The caller may have been killed, or have truncated the file meanwhile.
             if isSynced || !isReadable { file.didSync() }
+            if isSynced { state.names?.didSyncFile(at: FilePath(path(of: call))) }
         case .sync:
             guard !fails(isFull: false, &state) else {
                 file.didFailToSync(size: call.size)
                 return EIO
             }
             file.didSync()
+            state.names?.didSyncFile(at: FilePath(path(of: call)))
         case .map:
             state.mapped.insert(call.file)
             // SQLite rebuilds this index at its start.
@@ -219,7 +244,7 @@ final class HostDisk: Sendable {
                 "\(URL(filePath: name).lastPathComponent) is written through mmap",
                 &state
             )
-        case .syncAll, .hidden: preconditionFailure("these concern no single file")
+        case .syncAll, .syncDirectory, .hidden: preconditionFailure("these concern no single file")
         }
         return 0
     }
@@ -240,6 +265,7 @@ final class HostDisk: Sendable {
     }
 
     private static func syncAll(_ state: inout State) {
+        state.names?.commit()
         for identity in state.files.keys { state.files[identity]?.didSync() }
         state.files = state.files.filter { !$0.value.isClean }
         state.memoryBytes = state.files.values.reduce(0) { $0 + $1.memoryBytes }

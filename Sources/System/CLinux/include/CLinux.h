@@ -371,9 +371,10 @@ void linux_flow_end(int fd, bool resets);
 
 // MARK: The file calls of other processes
 
-/// A regular file, unless `error` is an errno.
+/// A regular file or a directory, unless `error` is an errno.
 typedef struct {
     int error;
+    bool is_directory;
     uint64_t device, inode;
     int64_t birth, size;
 } linux_file;
@@ -391,7 +392,9 @@ typedef struct {
 linux_file linux_file_at(const char *path);
 /// Makes the writes and syncs of the calling thread and of its future children wait; returns their listener.
 int linux_trap_file_calls(void);
-/// Waits for a call that concerns a regular file, and lets the others run; LINUX_NO_CALL once no process is left.
+/// Waits for a call that concerns a regular file or syncs a directory, and lets the others run.
+///
+/// Returns LINUX_NO_CALL once no process is left.
 linux_file_call linux_next_file_call(int listener);
 /// Lets a call run, or fails it with an errno.
 void linux_answer_file_call(int listener, uint64_t id, int code);
