@@ -52,10 +52,26 @@ struct LabStudyTests {
         #expect(study.commands == ["p -n1 ${HOME}", "p -n20 ${HOME}"])
     }
 
+    @Test("a script keeps its own variables in a file whose matrix has none")
+    func shellVariables() throws {
+        let study = try experiment(
+            #"matrix: { loss: "1%" }, workload: [{ kind: "program", command: ["sh", "-ec", "i=1; p ${i}"] }]"#
+        )
+        #expect(study.commands == ["sh -ec i=1; p ${i}"])
+    }
+
     @Test(
         "a mistake is refused with its cause",
         arguments: [
             (#"matrix: { threads: [1, 2] }"#, "does not use it as ${threads}"),
+            (
+                #"workload: [{ kind: "program", command: ["p", "-n${threads}"] }]"#,
+                "no variable 'threads'; add it to 'matrix'"
+            ),
+            (
+                #"matrix: { size: 1 }, workload: [{ kind: "program", command: ["sh", "-c", "p ${size} ${sise}"] }]"#,
+                "no variable 'sise'; did you mean 'size'?"
+            ),
             (#"links: [{ rtt: "${far}" }], matrix: { far: ["1ms", "soon"] }"#, "soon"),
             (
                 #"links: [{ from: "a", loss: 2 }, { from: ["b", "c"], loss: 3 }], matrix: { loss: 5 }"#,

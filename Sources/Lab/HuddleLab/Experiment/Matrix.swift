@@ -10,13 +10,21 @@ struct Matrix: Sendable {
         "links", "bottlenecks", "workload", "timeline", "expect", "check", "leader",
     ]
 
+    private static var variable: Regex<(Substring, Substring)> { /\$\{(\w+)\}/ }
+
     private(set) var cells: [[Assignment]] = [[]]
     private var variables: Set<String> = []
 
     var hasVariables: Bool { !variables.isEmpty }
 
     init(of root: JSON5, repeats: Int) throws(FileError) {
-        guard let matrix = root["matrix"] else { return }
+        if let matrix = root["matrix"] { try read(matrix, of: root, repeats: repeats) }
+        for section in Self.sections.compactMap({ root[$0] }) {
+            try refuseUndefinedVariables(in: section)
+        }
+    }
+
+    private mutating func read(_ matrix: JSON5, of root: JSON5, repeats: Int) throws(FileError) {
         var mentioned: Set<String> = []
         _ = Self.replacingVariables(in: root) {
             mentioned.insert($0)
@@ -47,6 +55,28 @@ struct Matrix: Sendable {
         }
     }
 
+    /// A name in capitals is left to the environment, and a script has its own variables unless the matrix has some.
+    private func refuseUndefinedVariables(in item: JSON5) throws(FileError) {
+        switch item.content {
+        case .string(let text) where text.contains("${"):
+            for name in text.matches(of: Self.variable).map(\.1)
+            where name.contains(where: \.isLowercase) && !variables.contains(name.lowercased()) {
+                let hint: String =
+                    item.hint(for: name.lowercased(), among: variables.sorted())
+                    ?? "add it to 'matrix', or write $\(name.prefix(100)) for a variable of the shell"
+                throw item.error("the matrix has no variable '\(name.prefix(100))'; \(hint)")
+            }
+        case .string, .word: break
+        case .array(let items):
+            let isScript: Bool = items.contains { (try? $0.text())?.contains(/^-\w*[ce]$/) == true }
+            for item in items where hasVariables || !isScript {
+                try refuseUndefinedVariables(in: item)
+            }
+        case .object(let members):
+            for (_, value) in members { try refuseUndefinedVariables(in: value) }
+        }
+    }
+
     func conditions(of cell: [Assignment]) -> [Assignment] {
         cell.filter { !variables.contains($0.key) }
     }
@@ -71,7 +101,7 @@ struct Matrix: Sendable {
         let content: JSON5.Content =
             switch item.content {
             case .string(let text) where text.contains("${"):
-                .string(text.replacing(/\$\{(\w+)\}/) { value($0.1.lowercased()) ?? String($0.0) })
+                .string(text.replacing(variable) { value($0.1.lowercased()) ?? String($0.0) })
             case .string, .word: item.content
             case .array(let items): .array(items.map { replacing(in: $0, by: value) })
             case .object(let members): .object(members.map { ($0, replacing(in: $1, by: value)) })
