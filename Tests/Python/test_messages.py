@@ -158,8 +158,7 @@ def test_the_bare_socket(mesh):
     assert [reader.line() and reader.file.read(2) for _ in range(3)] == [b"1\n", b"2\n", b"3\n"]
     assert reader.ask(op="messages.unsubscribe", subscription=1) == {"ok": True}
     for wrong in [{"lane": "slow"}, {"confirm": "maybe"}, {"to": []}, {"key": 1}, {"channel": "huddle.x"},
-                  {"channel": None}, {"channel": ""}, {"text": "both"},
-                  {"lane": "fast", "confirm": "delivered"}]:
+                  {"channel": None}, {"text": "both"}, {"lane": "fast", "confirm": "delivered"}]:
         request = {"op": "messages.publish", "channel": "c", "length": 14, **wrong}
         assert reader.ask(b'{"op":"down"}\n', **request)["error"]["exit"] == 2
     assert reader.ask(op="status")["ok"]

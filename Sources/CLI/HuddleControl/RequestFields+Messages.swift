@@ -70,11 +70,9 @@ extension RequestFields {
 
     mutating func source() -> MessageRequest.Source {
         let limit: Int = MessageRequest.Source.newestLimit
-        let isPrefix: Bool = flag("prefix") == true
-        let name: String = channel(mayBeEmpty: isPrefix)
         var source: MessageRequest.Source = MessageRequest.Source(
             session: text("session") ?? "room",
-            selector: ChannelSelector(name, isPrefix: isPrefix, mode: lane()),
+            selector: ChannelSelector(channel(), isPrefix: flag("prefix") == true, mode: lane()),
             acknowledges: flag("acknowledge") == true,
             isLocal: flag("local") == true,
             newest: value("newest", "a whole number from 1 to \(limit)") {
@@ -107,12 +105,8 @@ extension RequestFields {
         }
     }
 
-    mutating func channel(mayBeEmpty: Bool = false) -> String {
+    mutating func channel() -> String {
         let name: String = required("channel")
-        // A script with an unset variable would otherwise use a channel that nobody else does.
-        if name.isEmpty, !mayBeEmpty {
-            fail(ControlFailure("badChannel", "the channel's name is empty", exit: 2))
-        }
         let limit: Int = Publication.channelLimit
         if name.utf8.count > limit || Publication.isInternal(name) {
             let message: String =
