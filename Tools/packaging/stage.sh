@@ -3,7 +3,7 @@
 
 # stage EXECUTABLE FOLDER PROGRAM: fills a prefix. PROGRAM is the path that systemd will start.
 stage() {
-    local executable=$1 folder=$2 program=$3 unit license
+    local executable=$1 folder=$2 program=$3 unit license example
     put() { install -D -m 644 /dev/stdin "$folder/share/$1"; }
 
     install -D --strip "$executable" "$folder/bin/huddle"
@@ -19,6 +19,11 @@ stage() {
     # Below ~/.local, this is Wireshark's personal plugin folder.
     install -D -m 644 Tools/packaging/huddle.lua "$folder/lib/wireshark/plugins/huddle.lua"
     install -D -m 644 -t "$folder/share/doc/huddle" Sources/API/Huddle/Huddle.docc/*.{md,png}
+    # The patterns leave out what a run of an example has put beside it.
+    for example in Sources/Examples/*/*.{json5,py,sh,swift,trace}; do
+        put "doc/huddle/examples/${example#Sources/Examples/}" <"$example"
+        [ ! -x "$example" ] || chmod 755 "$folder/share/doc/huddle/examples/${example#Sources/Examples/}"
+    done
     # The executable contains the Swift runtime.
     license=$(dirname "$(readlink -f "$(command -v swift)")")/../share/swift/LICENSE.txt
     if [ -f "$license" ]; then put doc/huddle/Swift-LICENSE.txt <"$license"; fi
