@@ -39,7 +39,7 @@ test_core() {
 
 These were the core tests. To run what they leave out:
   Tools/test --all      the commands, the Swift and Python APIs, playback, browsers, scenarios and slow tests
-  Tools/test --ci       also the optimized program, more seeds, and rooms shared with the last release
+  Tools/test --ci       also the optimized program, and more seeds
   Tools/release-check   also long sweeps, mutants, sanitizers, fuzzers and the installation
 
 TEXT
