@@ -242,6 +242,20 @@ struct ProvisioningTests {
         )
     }
 
+    @Test("the path of the control socket may have 107 bytes")
+    func longSocketPath() throws {
+        try Lan.run(
+            #"""
+            \#(Self.helpers)
+            ip link set lo up
+            export HUDDLE_HOME=/run/$(printf %081d 0)
+            huddle up --detach >&2
+            HUDDLE_HOME+=0
+            fails 2 'more than 107 bytes' huddle up --detach
+            """#
+        )
+    }
+
     @Test("HUDDLE_HOME holds all files of a node, and without HOME the account's home does")
     func homes() throws {
         try Lan.run(

@@ -8,6 +8,9 @@ import MeshWire
 /// Hostile input costs a typed error or the connection, never more: lines, connections and waiting
 /// requests are bounded, and only processes of the same user, or of a chosen group, are let in.
 package actor ControlServer: LoopActor {
+    /// The longest path that the address of a Unix socket can hold.
+    private static let pathLimit: Int = 107
+
     /// Leads from the daemon to a connection, for as long as that is open.
     private struct Link: ClientLink {
         let server: ControlServer
@@ -51,6 +54,14 @@ package actor ControlServer: LoopActor {
     ) throws(ControlFailure) {
         (daemon, loop) = (Daemon(node: node, configuration: configuration), node.loop)
         self.path = path
+        guard path().utf8.count <= Self.pathLimit else {
+            throw ControlFailure(
+                "controlSocket",
+                "the path of the control socket has more than \(Self.pathLimit) bytes: \(path())",
+                hint: "choose a shorter HUDDLE_HOME, or set HUDDLE_SOCKET to a shorter path",
+                exit: 2
+            )
+        }
         do {
             listener = try UnixListener(path: path(), group: configuration.group)
         } catch {

@@ -26,6 +26,8 @@ enum Reference {
                 ("XDG_STATE_HOME", "holds huddle/rooms and the log (default: ~/.local/state)"),
                 ("XDG_CACHE_HOME", "holds attachments while they are in use (default: ~/.cache)"),
                 ("XDG_RUNTIME_DIR", "holds the control socket, huddle/node.sock"),
+                ("HUDDLE_SOCKET", "the control socket's path; overrides HUDDLE_HOME for it"),
+                ("HUDDLE_NAME", "the node's name without --name; overrides the remembered one"),
                 ("HUDDLE_FENCE", "set by 'huddle lock': the locks that a write must not outlast"),
                 ("SSL_CERT_FILE", "certificate authorities that 'huddle watch' trusts"),
                 ("HUDDLE_INSECURE_TLS", "if 1, has the effect of 'huddle watch --insecure'"),
