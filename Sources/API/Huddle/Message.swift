@@ -4,7 +4,7 @@ public import MeshWire
 
 /// How a message travels.
 public enum DeliveryMode: Hashable, Sendable {
-    /// Retransmitted, in order per channel and never duplicated; <doc:Messaging> lists the limits.
+    /// Retransmitted, in order per channel and never duplicated; <doc:Limits> has the sizes.
     case reliable
     /// At most once, newest first; for what is soon out of date.
     case unreliable

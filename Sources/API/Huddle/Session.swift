@@ -277,7 +277,7 @@ public final class Session: Identifiable, Sendable {
     /// Returns a new reader of a channel, starting at the first message that no reader has taken.
     ///
     /// Reliable senders wait for the slowest reader. A reader of the fast lane keeps the newest 1,024
-    /// messages. The sequence ends after the session's last message. <doc:Messaging> says what a
+    /// messages. The sequence ends after the session's last message. <doc:Guarantees> says what a
     /// channel keeps while it has no reader.
     public func messages(
         on channel: String = "",

@@ -9,7 +9,7 @@ extension Session {
     /// A lock that this program has been granted; it is released with its last reference at the latest.
     ///
     /// The lock is lost if the node is out of touch with the room's primary side for about four seconds.
-    /// <doc:Locks> has the guarantees.
+    /// <doc:Guarantees> has the exact rules.
     public final class Lock: Sendable {
         /// The time that a holder has to stop after the loss of its lock.
         package static var margin: Duration { LeaseTimes.margin }
