@@ -2,10 +2,10 @@
 @testable import MeshConsensus
 import MeshContent
 import MeshCrypto
-import MeshEngine
+@testable import MeshEngine
 import MeshMessaging
 import MeshPlayback
-import MeshSession
+@testable import MeshSession
 @testable import MeshStore
 import MeshWire
 import MessageCoding
@@ -19,7 +19,7 @@ private indirect enum Sample: Codable {
 private func parse(_ bytes: [UInt8], as choice: UInt8) throws {
     var reader: ByteReader = ByteReader(bytes.raw)
     var room: RoomState = RoomState(digest: { Hash.digest(.participant, $0) })
-    switch choice % 18 {
+    switch choice % 21 {
     case 0, 1: _ = try MeshConsensus.Message.decode(bytes.raw)
     case 2, 3:
         try room.restore(from: bytes.raw)
@@ -37,6 +37,28 @@ private func parse(_ bytes: [UInt8], as choice: UInt8) throws {
     case 14: _ = try MessageDecoder().decode(Sample.self, from: bytes)
     case 16: _ = try Manifest(decoding: bytes)
     case 17: _ = Array(try Payloads(Array(bytes.dropFirst()), isRow: bytes.first != 0))
+    case 18:
+        let message: InterestMessage = try InterestMessage(decoding: bytes)
+        let again: InterestMessage? = try? InterestMessage(decoding: message.encoded)
+        precondition(again == message, "a message reads back")
+    case 19:
+        let batch: MeshConsensus.Command = MeshConsensus.Command(
+            type: WriteBatch.type,
+            level: .durable,
+            requiresPrimary: true,
+            origin: Origin(nodeID: .zero, incarnation: 1),
+            sequence: 1,
+            acknowledgedUpTo: 0,
+            session: .zero,
+            payload: bytes,
+            signature: []
+        )
+        let results: [CommandResult] = batch.parts.map { room.result(of: $0, at: .zero) }
+        precondition(
+            WriteBatch.results(in: WriteBatch.encode(results))?.count == results.count,
+            "each write has a result"
+        )
+    case 20: _ = WriteBatch.results(in: bytes)
     default: _ = try Replica(restoring: bytes, machine: room, genesis: .zero)
     }
 }
