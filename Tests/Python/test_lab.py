@@ -129,6 +129,12 @@ def test_a_kill_refuses_and_a_power_cut_is_silent(pair):
         assert echo(connection) == b"x"
 
 
+def test_a_slow_ready_command_gets_more_time(lab):
+    server, _ = lab.hosts("server", "client")
+    server.start("sleep", "600", ready=["sleep", "4"])
+    lab.wait_until(lambda: "did not end within 3 s" in server.log)
+
+
 def test_mistakes_name_their_cause(lab, pair):
     with pytest.raises(HuddleError, match="did you mean loss"):
         lab.impair("los 5%")

@@ -68,11 +68,15 @@ struct Program: Codable, Sendable {
 
     /// Repeats the probe until it succeeds, and logs each new complaint.
     ///
-    /// A try that hangs is given up.
+    /// A try that hangs is given up. The next one gets longer, because the probe or the machine may just be slow.
     var probeLoop: [String] {
         let script: String = """
-            until said=$(timeout -k 1 3 "$@" 2>&1); do
-                case $? in 126 | 127) printf '%s\\n' "$said"; exit 127 ;; esac
+            limit=3
+            until said=$(timeout -k 1 $limit "$@" 2>&1); do
+                case $? in
+                126 | 127) printf '%s\\n' "$said"; exit 127 ;;
+                124 | 137) said="the command did not end within $limit s"; limit=$((2 * limit)) ;;
+                esac
                 [ "$said" = "$last" ] || printf 'not ready: %s\\n' "$said"
                 last=$said
                 sleep 0.1

@@ -101,7 +101,8 @@ struct TrialPool {
         }
         count += trials.count
         if let interruption { throw interruption }
-        adapt(wasPunctual: attempts.allSatisfy { $0.run?.isPunctual != false }, load: trials.count)
+        // A trial that could not even begin may have lacked processor time too.
+        adapt(wasPunctual: attempts.allSatisfy { $0.run?.isPunctual == true }, load: trials.count)
         return attempts.sorted { $0.number < $1.number }
     }
 
