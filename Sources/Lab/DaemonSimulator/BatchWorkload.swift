@@ -65,6 +65,13 @@ final class BatchWorkload: Workload {
             ["key": .string(key), "value": "v", "ifRevision": isHopeless ? JSON("1-1-1") : .none]
         ) { [self, unowned program] answer in
             if program.unansweredCount == 0 { program.close() }
+            if case .failure(let failure) = answer {
+                ledger.require(
+                    !failure.message.contains("malformed"),
+                    .outcomes,
+                    "the batch of \(key) cannot be read"
+                )
+            }
             guard let revision = try? answer.get()["revision"] else { return }
             ledger.require(!isHopeless, .finality, "the condition of \(key) is ignored")
             ledger.require(

@@ -40,7 +40,9 @@ final class LockedCounter: Application {
     var isSettled: Bool { scripts.isEmpty }
 
     func act(on machine: Machine) {
-        guard ledger.happens(0.1), !scripts.contains(where: { $0.machine === machine }),
+        // A script that has outlived its `huddle lock` does not keep its machine from starting the next.
+        guard ledger.happens(0.1),
+            !scripts.contains(where: { $0.machine === machine && !$0.holder.isClosed }),
             let holder = machine.connect("lock")
         else { return }
         let script: Script = Script(on: machine, holder: holder)
