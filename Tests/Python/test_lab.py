@@ -218,6 +218,7 @@ SYNC_FOLDER = "os.fsync(os.open('d', os.O_RDONLY)); "
     ("os.write(file('d/tmp'), b'new'); os.rename('d/tmp', 'd/a')", {"d/a": ""}),
     ("os.write(f, b'er'); os.remove('d/a'); os.rmdir('d')", {"d/a": "old"}),
     ("os.remove('d/a'); " + SYNC_FOLDER, {}),
+    ("os.link('d/a', 'd/b'); " + SYNC_FOLDER + "os.remove('d/a')", {"d/a": "old", "d/b": "old"}),
     ("os.rename('d', b'\\xff')", {"d/a": "old"}),
     ("os.rename('d/a', 'd/b'); file('d/a')", {"d/a": "", "d/b": "old"}),
 ])
@@ -238,6 +239,23 @@ def test_a_power_cut_keeps_the_files_that_the_test_has_made(lab):
     disk.do("os.fsync(file('a'))")
     disk.host.run("sh", "-c", 'echo mine >"$HUDDLE_DATA/b"')
     assert disk.after_power_cut("b") == ["mine\n"]
+
+
+@pytest.mark.filterwarnings("ignore:.*could not list the files")
+def test_a_file_that_moves_during_syncs_keeps_exactly_one_name(lab):
+    disk = Disk(lab)
+    assert disk.do("""import threading
+os.mkdir('d'); os.mkdir('e'); f = file('d/a'); os.write(f, b'kept'); os.fsync(f)
+def move():
+    while True:
+        os.rename('d/a', 'e/a'); os.rename('e/a', 'd/a')
+threading.Thread(target=move).start()
+folder = os.open('d', os.O_RDONLY)
+for _ in range(100):
+    os.fsync(folder)
+""") == 0
+    disk.after_power_cut()
+    assert disk.host.run("sh", "-c", 'cat "$HUDDLE_DATA"/*/a').stdout == "kept"
 
 
 def test_a_sync_of_the_file_system_keeps_writes(lab):

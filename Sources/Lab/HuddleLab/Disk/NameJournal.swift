@@ -1,3 +1,4 @@
+import Foundation
 import MeshStore
 
 /// The names of a host's files as its disk has them, so that a power cut can undo renames and deletions.
@@ -26,7 +27,8 @@ struct NameJournal: Codable, Sendable {
 
     mutating func commit() {
         // Other threads of a program may rename files during a listing, so two listings must agree.
-        committed = (0..<4).lazy.compactMap { [self] _ in try? stashedNames() }.first
+        committed = nil
+        for _ in 0..<4 where committed == nil { committed = try? stashedNames() }
         let kept: Set<FilePath> = Set((committed ?? [:]).values.map(Self.stashName))
         for name in (try? stash.names()) ?? [] where !kept.contains(name) {
             (stash / name).remove()
@@ -74,7 +76,20 @@ struct NameJournal: Codable, Sendable {
             link.remove()
             try link.createHardLink(to: FilePath(percentEncoded: path))
         }
-        return try list() == names ? names : nil
+        return try list() == names && hasOnlyRealLinks(names) ? names : nil
+    }
+
+    /// A file that moves back and forth can appear under two names in both listings.
+    private func hasOnlyRealLinks(_ names: Names) throws -> Bool {
+        try Dictionary(grouping: names.values, by: \.number).values.allSatisfy { inodes in
+            guard inodes.count > 1 else { return true }
+            let link: FilePath = stash / Self.stashName(of: inodes[0])
+            let count: Any? = try FileManager.default.attributesOfItem(atPath: "\(link)")[
+                .referenceCount
+            ]
+            // One of the links is that in the stash, which has no directories.
+            return (count as? NSNumber)?.intValue ?? 0 > inodes.count
+        }
     }
 
     private func list() throws -> Names {
