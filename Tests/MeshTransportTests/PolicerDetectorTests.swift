@@ -4,10 +4,11 @@ import Testing
 @testable import MeshTransport
 
 @Suite("Detecting a policer") struct PolicerDetectorTests {
-    /// Sends 1,000-byte packets at 1 MB/s or the detector's limit, and learns their fate at once.
+    /// Sends 1,000-byte packets at the offered rate or the detector's limit, and learns their fate at once.
     private struct Sender {
         var detector = PolicerDetector()
         var isApplicationLimited = false
+        var offeredRate = 1e6
         private(set) var lowestLimit = Double.infinity
         private var now = Instant.zero
         private var count = 0
@@ -28,7 +29,7 @@ import Testing
             )
             var lost = 0
             for _ in 0..<packets {
-                let gap = 1000 / min(detector.limit, 1e6)
+                let gap = 1000 / min(detector.limit, offeredRate)
                 (now, count) = (now.adding(Int64(gap * 1e9)), count + 1)
                 tokens = min(tokens + gap * rate, 20_000)
                 let position = detector.didSend(1000)
@@ -105,6 +106,18 @@ import Testing
         sender.isApplicationLimited = true
         sender.send(2000) { $0.isMultiple(of: 4) }
         #expect(sender.lowestLimit == .infinity)
+    }
+
+    @Test("a transfer is not limited to the rate of a lossy trickle before it")
+    func transferAfterTrickle() {
+        var sender = Sender()
+        sender.isApplicationLimited = true
+        sender.offeredRate = 20_000
+        sender.send(500) { $0.isMultiple(of: 10) }
+        sender.isApplicationLimited = false
+        sender.offeredRate = 1e6
+        sender.send(2000) { $0.isMultiple(of: 10) }
+        #expect(sender.lowestLimit > 800_000)
     }
 
     @Test("an episode measures the delivered rate after the bucket has emptied")

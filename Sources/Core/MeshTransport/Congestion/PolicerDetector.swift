@@ -138,10 +138,14 @@ struct PolicerDetector: Sendable {
             trial.lostBytes += byteCount
             return phase = .trial(trial)
         }
-        (wasApplicationLimited, needsReview) = (isApplicationLimited, true)
-        if episode?.hasPaused(before: position, sentAt: sentAt, tolerance: 2 * byteCount) == true {
-            episode = nil
-        }
+        // The rate of a trickle is no limit for the transfer that follows it.
+        let endsTrickle: Bool =
+            wasApplicationLimited && !isApplicationLimited && episode?.loss ?? 0 <= Self.heavyLoss
+        let hasPaused: Bool =
+            episode?.hasPaused(before: position, sentAt: sentAt, tolerance: 2 * byteCount) == true
+        if endsTrickle || hasPaused { episode = nil }
+        wasApplicationLimited = isApplicationLimited
+        needsReview = true
         episode?.add(byteCount, at: position, sentAt: sentAt)
         let margin: Double =
             limit.isFinite ? max(Self.risingMargin, linkLoss) : max(Self.entryMargin, linkLoss / 2)
