@@ -17,7 +17,7 @@ import MeshWire
 ///   named once. A processed message has been read, a complete file has its bytes, and a publisher
 ///   learns of each message that a subscriber has missed.
 /// - Subscriptions: once `subscribe` has returned, no publisher takes that member for one without a
-///   subscriber.
+///   subscriber. A drained subscription has what was published before.
 /// - Gaps: a subscriber that misses a message gets `gap`, and a watcher ends with its node's
 ///   values.
 /// - No shared fate: after the last fault, every member finds all others in the room's session
@@ -83,7 +83,7 @@ package struct DaemonRun: Sendable {
         if hasDistantMember, let last = machines.last { cluster.faults.makeDistant(last) }
         cluster.workloads = [
             MessageWorkload(machines, hasDistantMember: hasDistantMember, ledger: ledger),
-            ChatWorkload(machines, ledger: ledger),
+            SubscriptionWorkload(machines, ledger: ledger), ChatWorkload(machines, ledger: ledger),
             FileWorkload(machines, ledger: ledger), ValueWorkload(ledger: ledger),
             LockWorkload(machines, ledger: ledger), PresenceWorkload(machines, ledger: ledger),
             BatchWorkload(cluster, writesAreFinal: (policy ?? drawn) != .available),

@@ -86,7 +86,9 @@ final class Program {
     ) {
         let head: [JSON.Member] = [.init("op", .string(operation)), .init("id", .integer(id))]
         let request: JSON = .object(head + (JSON.record(fields).members ?? []))
-        ledger.note("\(name) → \(request) \(payloads.map { String(decoding: $0, as: UTF8.self) })")
+        ledger.note(
+            "\(name) → \(request) \(payloads.map { String(decoding: $0.prefix(200), as: UTF8.self) })"
+        )
         do {
             unsent.append(try RequestTable.decode(request, line: [], payloads: payloads))
             waiting[id] = (operation, then)
