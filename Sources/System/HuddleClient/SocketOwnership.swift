@@ -43,7 +43,7 @@ struct SocketOwnership {
             "foreignSocket",
             "\(subject) belongs to another user\(user.map { " (ID \($0))" } ?? ""); "
                 + "nothing was sent to it",
-            hint: "set XDG_RUNTIME_DIR to a folder of your own, or have that one removed",
+            hint: "choose a place of your own with XDG_RUNTIME_DIR or HUDDLE_SOCKET",
             exit: 2
         )
     }

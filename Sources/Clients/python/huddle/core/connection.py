@@ -108,7 +108,7 @@ class Connection:
         if is_foreign and not _is_group_service(path, owner):
             self.close()
             raise HuddleError("foreignSocket", f"the control socket {path} belongs to user {owner}",
-                              "set XDG_RUNTIME_DIR to a folder of your own")
+                              "choose a place of your own with XDG_RUNTIME_DIR or HUDDLE_SOCKET")
 
     def fileno(self) -> int:
         return self._socket.fileno()
