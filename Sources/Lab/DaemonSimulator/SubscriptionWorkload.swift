@@ -1,4 +1,5 @@
 import HuddleClient
+import MeshCrypto
 import MeshWire
 
 /// Publishes on a new channel as soon as a subscription to it has returned, and may then drain that at once.
