@@ -21,12 +21,27 @@ struct SafeDefaultTests {
         #expect(modes == "600\n600\n2\n")
     }
 
+    @Test(
+        "only a node with a disk says that its invitations are suspended while it is cut off",
+        arguments: [[], ["--ephemeral"]]
+    )
+    func suspendedInvitations(options: [String]) throws {
+        let room = try Household(["ada", "bob"], options: options)
+        try room[1].shell("huddle fault set down --direction both")
+        try room[1].eventually("huddle status --json | grep -q suspended")
+        let said = try room[1].shell("huddle invite --list 2>&1")
+        #expect(said.contains("admit nobody") == options.isEmpty)
+    }
+
     @Test("a rule that replaces another says so")
     func replacedRule() throws {
         let room = try Household(["ada"])
         #expect(try !room[0].shell("huddle fault set 'loss 5%' 2>&1").contains("replaces"))
         let said = try room[0].shell("huddle fault set 'delay 5ms' 2>&1")
         #expect(said.contains("replaces rule 1 (packets to all peers: loss 5%)"))
+        #expect(
+            try room[0].shell("huddle fault set 'rate 1Mbit/s' 2>&1").contains("all peers: rate")
+        )
     }
 
     @Test(

@@ -18,7 +18,9 @@ enum InviteCommand {
         let client = try invocation.connect()
         if invocation.has("--list") {
             try invocation.show(client.ask(.listInvites), table)
-            if try client.ask(.status).decode(Status.self).room?.suspended != nil {
+            let status: Status = try client.ask(.status).decode(Status.self)
+            // A room without disks may never be primary again, so its invitations stay open.
+            if status.room?.suspended != nil, status.node.options?["--ephemeral"] == nil {
                 Terminal.log(
                     "huddle: this node is not on the primary side, so its earlier stored links and "
                         + "invitations for several guests admit nobody for now"

@@ -29,10 +29,7 @@ enum FaultCommand {
             }
         let effect: String = rule.conditions.map { $0.isEmpty ? "no fault" : $0 } ?? "cut off"
         let left: String = rule.secondsLeft.map { " (\(Int($0.rounded(.up))) s left)" } ?? ""
-        // Unlike tc-netem's, a rate does not limit the whole interface.
-        let hasRate: Bool = effect.split(separator: " ").contains("rate")
-        let peers: String = rule.peer ?? (hasRate ? "each peer separately" : "all peers")
-        return "packets \(side) \(peers): \(effect)\(left)".printable
+        return "packets \(side) \(rule.peer ?? "all peers"): \(effect)\(left)".printable
     }
 
     /// Describes each count of a rule beside the requested one.
