@@ -15,6 +15,7 @@ struct RegressionGateTests {
         ("bulk.goodput", [50, 50, 51], [10, 11, 11], "--strict --metrics rtt", 0, "within"),
         ("program.x.p50", [50], [10], "--strict", 3, "over"),
         ("program.x.p50", [50], [10], "--strict --metrics program.x:lower", 0, "within"),
+        ("program.x.p50", [50], [10], "--metrics program.x:lower", 0, "within"),
         ("fast.loss", [50], [50], "--metrics fast.los", 2, "did you mean 'fast.loss'?"),
         ("fast.loss", [50], [50], "--metrics fast.loss:less", 2, "'higher' or 'lower'"),
     ]

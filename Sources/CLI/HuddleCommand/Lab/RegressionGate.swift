@@ -89,7 +89,7 @@ struct RegressionGate {
             return .inconclusive
         }
         let isHigherBetter: Bool? =
-            isStrict ? choice?.isHigherBetter ?? Metric.isHigherBetter(difference.metric) : nil
+            choice?.isHigherBetter ?? (isStrict ? Metric.isHigherBetter(difference.metric) : nil)
         let margin: Double = limit * abs(base)
         let (lowest, highest): (Double, Double) = (
             isHigherBetter == false ? -.infinity : -margin,
