@@ -213,3 +213,12 @@ def test_a_program_learns_whether_its_watch_is_current(mesh, caplog):
             for watch in early, late:
                 assert watch.receive(60)[1].text == "halt" and not watch.is_current
                 mesh.wait_until(lambda: is_current(watch))
+
+
+def test_opening_a_watch_has_the_timeout_of_its_connection(mesh):
+    (ada,) = mesh.start("ada")
+    with huddle.connect(ada.path) as client, ThreadPoolExecutor() as pool:
+        client.timeout = 0.2
+        ada.pause()
+        # The default timeout is 30 s.
+        assert isinstance(pool.submit(client.values.watch).exception(timeout=25), huddle.Timeout)

@@ -24,9 +24,9 @@ class Node:
     def __init__(self, path: str | os.PathLike[str] | None = None, timeout: float = 30, *,
                  reconnect: bool = False) -> None:
         self.path = os.fspath(path) if path else default_path()
-        #: The values of the room.
-        self.values = Values(self.request, self.path, None, reconnect)
         self._settings = Settings(self.path, timeout, reconnect)
+        #: The values of the room.
+        self.values = Values(self.request, self._settings, None)
         self._open()
 
     @property
@@ -56,7 +56,7 @@ class Node:
 
     def values_of(self, session: str) -> Values:
         """Returns the values of another session."""
-        return Values(self.request, self.path, session, self._settings.reconnect)
+        return Values(self.request, self._settings, session)
 
     def lock(self, name: str, *, session: str | None = None, timeout: float | None = None) -> Lock:
         """Waits for a lock, and raises `Timeout` if it is still taken after `timeout` seconds."""

@@ -20,9 +20,8 @@ __all__ = ["Value", "Values", "Watch"]
 class Watch:
     """The changes of values from the moment of its creation; with `initial`, the values by then first."""
 
-    def __init__(self, path: str, session: str | None, key: str | None, prefix: str | None = None,
-                 initial: bool = False, reconnect: bool = False) -> None:
-        settings = Settings(path, reconnect=reconnect)
+    def __init__(self, settings: Settings, session: str | None, key: str | None, prefix: str | None,
+                 initial: bool) -> None:
         self._changes = run(Changes.open(BLOCKING, settings, session, key, prefix, initial))
 
     @property
@@ -58,15 +57,13 @@ class Watch:
 class Values:
     """Reads see every write that the room has acknowledged, unless they are `local`."""
 
-    def __init__(self, request: Callable[..., Line], path: str, session: str | None,
-                 reconnect: bool = False) -> None:
+    def __init__(self, request: Callable[..., Line], settings: Settings, session: str | None) -> None:
         async def perform(op: str, **fields: Any) -> Line:
             return request(op, **fields)
 
         self._store = Store(perform, session)
-        self._path = path
+        self._settings = settings
         self._session = session
-        self._reconnect = reconnect
 
     def get(self, key: str, *, local: bool = False) -> Value | None:
         """Returns a key's value, or `None` if it has none."""
@@ -94,4 +91,4 @@ class Values:
 
     def watch(self, key: str | None = None, *, prefix: str | None = None, initial: bool = False) -> Watch:
         """Follows one key, those with a prefix, or all; with `initial`, it begins with the present values."""
-        return Watch(self._path, self._session, key, prefix, initial, self._reconnect)
+        return Watch(self._settings, self._session, key, prefix, initial)
