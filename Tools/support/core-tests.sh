@@ -8,7 +8,11 @@ slow_daemon_tests='OfficeTests/containers'
 # These need a newer libsodium or a Python package.
 dependent_tests='AEGISTests|CrossCheckTests'
 
+# One process runs one daemon test at a time, so the other core takes these.
+background_daemon_tests='^DaemonTests.OfficeTests'
+
 simulate_core() {
+    run_tests "office tests" --no-parallel --filter "$background_daemon_tests" --skip "$slow_daemon_tests"
     run_tests "protocol tests" --filter '^Mesh' --skip "$slow_tests|$dependent_tests"
     counted "simulation" "$limit" Tools/sweep 1..4
     counted "consensus" "$limit" Tools/sweep 1..2 --layer consensus
@@ -23,7 +27,7 @@ test_core() {
         --build-tests || return
 
     in_background simulate_core
-    run_tests "daemon tests" --no-parallel --filter '^DaemonTests' --skip "$slow_daemon_tests"
+    run_tests "daemon tests" --no-parallel --filter '^DaemonTests' --skip "$background_daemon_tests"
     finish_background simulate_core
 
     # Real nodes have real timeouts, so nothing runs beside them.
