@@ -48,7 +48,7 @@ final class SimulatedLink: SimulatedPort {
             state.delivered.bytes += bytes.count
             state.mix(UInt64(bitPattern: core.now.nanoseconds))
             state.mix(sender.low << 16 ^ address.low)
-            for byte in bytes { state.mix(UInt64(byte)) }
+            state.mix(SipHash.hash(bytes.raw))
         }
         core.touch(loop)
         receiver.withLock { $0.node }?.assumeIsolated { $0.receive(bytes.raw, from: sender) }
