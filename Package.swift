@@ -474,6 +474,7 @@ if Context.environment["HUDDLE_CHECKED"] == "1" {
         "MeshWire", "MeshCrypto", "MeshTransport", "MeshConsensus", "MeshConsensusTests",
         "MeshSession", "MeshPlayback", "MeshEngine", "MeshFaults", "MeshSimulator", "MeshNet",
         "MessageCoding", "MeshTimeline", "MeshMessaging", "MeshContent", "PlaybackHarness",
+        "Huddle", "HuddleTesting", "HuddleClient", "HuddleDaemon",
     ]
     addReleaseFlags(["-assert-config", "Debug"]) { optimized.contains($0.name) }
     addReleaseFlags(["-Onone"]) { !optimized.contains($0.name) }
