@@ -99,7 +99,7 @@ import Testing
 
     @Test("a subscriber behind a partition waits until a publisher on a slow link has noticed it")
     func slowPublisher() async throws {
-        let report = try await DaemonRun(seed: 628_096_067).run()
+        let report = try await DaemonRun(seed: 688_836_265, duration: .seconds(25)).run()
         #expect(report.violation?.detail == nil)
     }
 

@@ -15,15 +15,19 @@ struct InterestRouter: Sendable {
     /// The other members of the view.
     private var members: [ProcessID] = []
     private var viewChangedAt: Instant = .distantPast
-    /// By this time after that change, the other side of a partition has changed its view too.
-    private var detectionMargin: Duration = .zero
+    /// The longest round trip that was known at that change, or at any command since.
+    private var longestRoundTrip: Duration = .zero
     private var refreshes: [(request: RequestID, deadline: Instant)] = []
+
+    /// By this time after a peer's silence or a change of view, the other side has changed its view too.
+    ///
+    /// A side with several members needs some round trips to agree.
+    private var detectionMargin: Duration { .seconds(1) + longestRoundTrip * 3 }
 
     mutating func didInstallView(others: [ProcessID], roundTrip: Duration, now: Instant) {
         members = others
         viewChangedAt = now
-        // A side with several members needs some round trips to agree.
-        detectionMargin = .seconds(1) + roundTrip * 3
+        longestRoundTrip = roundTrip
         peers.invalidate()
     }
 
@@ -57,6 +61,8 @@ struct InterestRouter: Sendable {
         endpoint: inout Endpoint,
         now: Instant
     ) {
+        // A link that becomes slow changes the view before its round trip has been measured.
+        longestRoundTrip = max(longestRoundTrip, roundTrip)
         switch command {
         case .add(let request, let interest): own.add(interest, for: request, now: now)
         case .remove(let request): own.remove(request)
