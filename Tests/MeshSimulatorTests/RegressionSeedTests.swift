@@ -46,6 +46,7 @@ struct RegressionSeedTests {
                 "a command keeps the retry interval of a link that has recovered", .engine,
                 92_223_332
             ),
+            ("the only member changes its role just before the heal", .consensus, 688_836_140),
             ("a member is still leaving after the heal", .engine, 30_512_255),
             ("a hung member's last report stretches the timeouts", .engine, 30_513_290),
             ("two sides with different new secrets meet by beacons alone", .engine, 30_518_166),

@@ -17,21 +17,24 @@ extension Swarm {
             let node: Int = random.pick(swarm.disks)
             let isServer: Bool = servers.insert(node).inserted
             if !isServer { servers.remove(node) }
+            // A restart after the last fault is dropped, but the room needs its anchor.
+            let latest: Instant = node == swarm.anchor ? swarm.safety.upperBound : .distantFuture
             return [PlannedFault(time: time, action: .server(node, isServer))]
-                + restart(node, at: time, &random)
+                + restart(node, at: time, before: latest, &random)
         }
     }
 
     private static func restart(
         _ node: Int,
         at time: Instant,
+        before latest: Instant,
         _ random: inout SeededGenerator
     ) -> [PlannedFault] {
         let stop: FaultAction = random.happens(0.6) ? .leave(node) : .crash(node)
         let pause: Duration = random.duration(in: .milliseconds(50)...(.seconds(2)))
         return [
             PlannedFault(time: time, action: stop),
-            PlannedFault(time: time + pause, action: .restart(node)),
+            PlannedFault(time: min(time + pause, latest), action: .restart(node)),
         ]
     }
 }
