@@ -112,8 +112,9 @@ struct MergeNegotiator: Sendable {
                 fetchedBytes: preparation?.fetchedBytes ?? 0,
                 now: progressAt
             )
+            // The loser sends a large branch only once, so the negotiation has to start over.
             if context.now - progressAt >= context.timeout(.learning, for: source) {
-                preparation = nil
+                fail(&context)
             }
         }
         preparation?.tick(mayAppend: mayAppend, &context)
