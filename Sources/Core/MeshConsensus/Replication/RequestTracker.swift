@@ -169,8 +169,9 @@ struct RequestTracker: Sendable {
 
     /// Fails the commands that may have run, and whose results the room has dropped.
     mutating func failForgotten(_ context: inout Context) {
-        guard let newest = retryGuard.takeForgotten(context) else { return }
+        guard let (newest, isFinalOnly) = retryGuard.takeForgotten(context) else { return }
         for write in writes where write.command.sequence <= newest {
+            if isFinalOnly, !(write.command.requiresPrimary && write.wasSent) { continue }
             complete(write.command.sequence, with: .failure(.originExpired), &context)
         }
     }

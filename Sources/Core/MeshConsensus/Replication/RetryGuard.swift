@@ -7,6 +7,8 @@ import MeshWire
 struct RetryGuard: Sendable {
     /// The newest sequence number that was pending during an absence, until the new view commits.
     private var newestPending: UInt64?
+    /// Whether a merge has ended that absence; it brings this side's results, except those of final commands.
+    private var followsMerge: Bool = false
     /// How many processes had left the room when the oldest pending command was submitted.
     private var departuresBefore: Int = 0
 
@@ -17,12 +19,14 @@ struct RetryGuard: Sendable {
 
     /// Records the pending commands if this process may have been left out of an earlier view.
     mutating func didInstallView(newestPending sequence: UInt64?, _ context: Context) {
+        let parents: [Epoch] = context.view?.parents ?? []
         if let applied = context.log.replica.view, applied.contains(context.me),
-            context.view?.parents.contains(applied.epoch) == true
+            parents.contains(applied.epoch), applied.primary || parents.count == 1
         {
             return
         }
         newestPending = sequence
+        followsMerge = sequence != nil && (followsMerge || parents.count > 1)
     }
 
     /// Whether retries must wait, because entries that are not applied yet may drop the results.
@@ -31,12 +35,12 @@ struct RetryGuard: Sendable {
     }
 
     /// Returns the newest sequence number whose result may be lost, once the view has committed.
-    mutating func takeForgotten(_ context: Context) -> UInt64? {
-        guard context.log.isViewCommitted, let sequence = newestPending.take(),
-            context.log.replica.origins.record(of: Origin(context.me)) == nil
-        else { return nil }
+    mutating func takeForgotten(_ context: Context) -> (newest: UInt64, isFinalOnly: Bool)? {
+        guard context.log.isViewCommitted, let sequence = newestPending.take() else { return nil }
+        let hasResults: Bool = context.log.replica.origins.record(of: Origin(context.me)) != nil
+        guard exchange(&followsMerge, with: false) || !hasResults else { return nil }
         // Otherwise the results are missing because no command of this process has run.
-        return isNearLimit(context) ? sequence : nil
+        return isNearLimit(context) ? (sequence, hasResults) : nil
     }
 
     /// Whether the room may have held enough results to drop some while the commands were pending.
