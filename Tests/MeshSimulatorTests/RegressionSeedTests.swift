@@ -47,6 +47,11 @@ struct RegressionSeedTests {
                 92_223_332
             ),
             ("the only member changes its role just before the heal", .consensus, 688_836_140),
+            ("the pages of a merged branch do not arrive in time", .engine, 688_836_816),
+            ("the rehearsal of a merge times out", .engine, 688_836_705),
+            ("the winner of a merge has dropped the loser's results", .engine, 688_837_139),
+            ("a removal revokes a guest that has returned", .engine, 688_836_826),
+            ("a room without disks becomes primary after the heal", .engine, 688_837_038),
             ("a member is still leaving after the heal", .engine, 30_512_255),
             ("a hung member's last report stretches the timeouts", .engine, 30_513_290),
             ("two sides with different new secrets meet by beacons alone", .engine, 30_518_166),

@@ -147,6 +147,12 @@ package final class EngineRun: SimulationRun<EngineProcess> {
             !world.nodes[author].isPaused
         else { return }
         outcasts.insert(index)
+        // A removal also revokes the member's guests of whom its author has not heard.
+        let known: Set<NodeID> = world.nodes[author].process?.roster?.members ?? []
+        // order: they go into a set
+        for (guest, inviter) in returning.inviters where inviter == index {
+            if keys[guest.node].map(known.contains) == false { outcasts.insert(guest.node) }
+        }
         hasRemovals = true
         try perform(.remove(takeRequest(author, .control), key), on: author)
     }

@@ -347,14 +347,16 @@ package class SimulationRun<Process: MeshProcess> {
     }
 
     /// Lets a person make a `majority` room primary again, whose voters are gone for good.
+    ///
+    /// Any other room gets the same time, because one without disks may become primary by itself.
     private func adoptIfLost() throws(Violation) {
-        guard policy.isMajority, let first = core().first, first.view?.primary == false else {
-            return
+        guard let first = core().first, first.view?.primary == false else { return }
+        if policy.isMajority {
+            world.note("no component has the weight")
+            try adoptPrimary(first.life.node)
         }
-        world.note("no component has the weight")
-        try adoptPrimary(first.life.node)
         try advance(to: world.time + .seconds(1))
-        try converge(since: world.time, needsPrimary: true)
+        try converge(since: world.time, needsPrimary: policy.isMajority)
     }
 
     /// Waits until the live core is one room with nothing unfinished.
