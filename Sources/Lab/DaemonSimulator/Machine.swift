@@ -241,13 +241,16 @@ final class Machine {
         guard let room = await node?.room, await room.view?.isUsable == false else {
             return machines
         }
-        let listed: [ParticipantID] = await room.shared.participants.map(\.participantID)
         var known: [Machine] = []
-        for machine in machines {
-            let own: Participant? = await machine.node?.room?.shared.localParticipant
-            if own.map({ listed.contains($0.participantID) }) != false { known.append(machine) }
-        }
+        for machine in machines where await hasSeenJoin(of: machine) { known.append(machine) }
         return known
+    }
+
+    /// Whether its node lists another machine's current process, if that has joined the room's session.
+    func hasSeenJoin(of machine: Machine) async -> Bool {
+        guard let own = await machine.node?.room?.shared.localParticipant else { return true }
+        let listed: [Participant] = await node?.room?.shared.participants ?? []
+        return listed.contains { $0.participantID == own.participantID }
     }
 
     /// Whether it is in the room, and finds all machines present in the room's shared session.

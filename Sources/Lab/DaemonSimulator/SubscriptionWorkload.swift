@@ -67,7 +67,7 @@ final class SubscriptionWorkload: Workload {
             $0 !== subscription.machine && $0.isResponsive && $0.stay != nil
         }
         guard let machine = ledger.pick(others),
-            await !machine.presentMembers(outside: "room").contains(subscription.machine.key)
+            subscription.machine.isResponsive, await machine.hasSeenJoin(of: subscription.machine)
         else { return nil }
         return machine.connect("greeter")
     }
