@@ -52,6 +52,7 @@ struct RegressionSeedTests {
             ("the winner of a merge has dropped the loser's results", .engine, 688_837_139),
             ("a removal revokes a guest that has returned", .engine, 688_836_826),
             ("a room without disks becomes primary after the heal", .engine, 688_837_038),
+            ("a link's timeouts shrink before its first probe", .engine, 688_837_034),
             ("a member is still leaving after the heal", .engine, 30_512_255),
             ("a hung member's last report stretches the timeouts", .engine, 30_513_290),
             ("two sides with different new secrets meet by beacons alone", .engine, 30_518_166),

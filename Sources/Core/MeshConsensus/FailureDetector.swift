@@ -6,6 +6,7 @@ struct FailureDetector: Sendable {
     enum Probe { case direct, directAndHelpers }
 
     private static let largestFactor: Double = 12
+    private static let burstCount: Int = 5
 
     /// When the process last acted as a member of this view.
     private(set) var lastResponse: Instant
@@ -81,6 +82,9 @@ struct FailureDetector: Sendable {
         return 1 + (factor - 1) * max(1 - age, 0)
     }
 
+    /// Whether a burst of probes has had the time to be answered.
+    var hasFinishedBurst: Bool { probeCount > Self.burstCount }
+
     mutating func stopProbing() { probeCount = 0 }
 
     /// Returns the probe that is due, if any.
@@ -89,9 +93,10 @@ struct FailureDetector: Sendable {
         // Answers to faster probes would only lengthen the queue that delays the heartbeat.
         let delay: Duration = slack + queueAllowance(now: now)
         let burst: Timeout = refusedAt == nil ? .probeBurst : .closedPortProbe
-        nextProbe = now + (probeCount < 5 ? burst : .probeRetry).duration(slack: delay)
+        let interval: Timeout = probeCount < Self.burstCount ? burst : .probeRetry
+        nextProbe = now + interval.duration(slack: delay)
         defer { probeCount += 1 }
-        return probeCount == 0 || probeCount == 4 || probeCount % 8 == 7
+        return probeCount == 0 || probeCount == Self.burstCount - 1 || probeCount % 8 == 7
             ? .directAndHelpers : .direct
     }
 }

@@ -34,10 +34,30 @@ import Testing
         context.pass(10)
         #expect(!Probing.watch(peer(1), vouching: .seconds(1), &context))
         #expect(context.takeSent() == ["probe>1", "probeRequest>3"])
-        context.pass(200)
-        #expect(!Probing.watch(peer(1), vouching: .seconds(1), &context))
+        for _ in 0..<20 {
+            context.pass(10)
+            #expect(!Probing.watch(peer(1), vouching: .seconds(1), &context))
+        }
         context.hear(3)
         #expect(Probing.watch(peer(1), vouching: .seconds(1), &context))
+    }
+
+    @Test("a member whose slow link recovers during a silence is probed before it is suspected")
+    func recoveredLink() {
+        var context = Context.fixture(me: 1)
+        context.peers.update(2) { $0.timer.record(transportTimeout: .seconds(1)) }
+        context.pass(400)
+        #expect(!Probing.watch(peer(2), vouching: .seconds(1), &context))
+        #expect(context.takeSent().isEmpty)
+
+        context.peers.update(2) { $0.timer.record(transportTimeout: .milliseconds(10)) }
+        context.hear(3)
+        let verdicts = (0..<6).map { _ in
+            context.pass(10)
+            return Probing.watch(peer(2), vouching: .seconds(1), &context)
+        }
+        #expect(verdicts == [false, false, false, false, false, true])
+        #expect(context.takeSent().count { $0 == "probe>2" } == 6)
     }
 
     @Test(

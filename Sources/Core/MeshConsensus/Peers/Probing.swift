@@ -63,7 +63,9 @@ enum Probing {
             return true
         }
         let limit: Duration = context.detection.suspicion(link)
-        guard silence > limit else { return false }
+        // The limit shrinks at once when a slow link recovers, possibly before the first probe.
+        guard silence > limit, context.peers[process.tag]?.detector.hasFinishedBurst == true
+        else { return false }
         if link.detector.isVouchedFor(since: context.now - limit), silence < vouching {
             return false
         }
