@@ -36,6 +36,8 @@ struct DraftTracker: Sendable {
     mutating func start(_ preparation: MergePreparation) {
         incoming = preparation
         completeAt = nil
+        // The former winner has lost, and the draft that it was sent must not delay this merge.
+        if outgoing?.winner == preparation.source { outgoing = nil }
     }
 
     mutating func serve(_ branch: Message.Branch, to winner: ProcessID, now: Instant) {
