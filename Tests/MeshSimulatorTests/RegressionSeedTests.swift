@@ -47,6 +47,7 @@ struct RegressionSeedTests {
                 92_223_332
             ),
             ("the only member changes its role just before the heal", .consensus, 688_836_140),
+            ("an old offer arrives just before a large branch", .consensus, 688_836_575),
             ("the pages of a merged branch do not arrive in time", .engine, 688_836_816),
             ("the rehearsal of a merge times out", .engine, 688_836_705),
             ("the winner of a merge has dropped the loser's results", .engine, 688_837_139),

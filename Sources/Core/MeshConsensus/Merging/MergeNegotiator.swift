@@ -157,23 +157,25 @@ struct MergeNegotiator: Sendable {
             drafts.recordNotice(of: process, now: context.now)
             didServePages(to: process, now: context.now)
             if peer == process, verdict == .lost, !isFrozen { cancel() }
-        case _ where status.isElecting || peer != process: break
-        case .draft(let branch) where negotiation?.expects(branch) == true && preparation == nil:
+        case _ where peer != process: break
+        case .draft(let branch) where accepts(branch, status):
             if drafts.hasSpace(now: context.now) {
                 drafts.start(prepare(branch, from: process, rehearses: true, &context))
             } else {
                 context.send(.mergeEnd(nonce: branch.nonce), to: process)
             }
             cancel()
-        case .branch(let branch):
-            guard negotiation?.expects(branch) == true, context.isUsable, preparation == nil else {
-                break
-            }
+        case .branch(let branch) where accepts(branch, status) && context.isUsable:
             negotiation?.didReceiveBranch()
             let rehearses: Bool = negotiation?.isPrepared == true
             preparation = prepare(branch, from: process, rehearses: rehearses, &context)
             return proposal(&context)
-        case .mergeEnd(let nonce) where negotiation?.nonce == nonce:
+        case .branch(let branch), .draft(let branch):
+            // A large branch is sent only once, so each side would keep the other waiting.
+            if negotiation?.isAnswered(by: branch) == true, context.isLarge(inbound.message) {
+                fail(&context)
+            }
+        case .mergeEnd(let nonce) where negotiation?.nonce == nonce && !status.isElecting:
             let pauses: ClosedRange<Duration> =
                 Timeout.shortestBusyBackOff...context.timeout(.longestBusyBackOff)
             cancel()
@@ -182,6 +184,10 @@ struct MergeNegotiator: Sendable {
         default: break
         }
         return nil
+    }
+
+    private func accepts(_ branch: Message.Branch, _ status: Status) -> Bool {
+        negotiation?.expects(branch) == true && preparation == nil && !status.isElecting
     }
 
     private func prepare(

@@ -27,6 +27,7 @@ struct Negotiation: Sendable {
     /// What the loser hands over, and whether it is on the reliable lane.
     private(set) var branch: Message.Branch?
     private var isBranchSent: Bool = false
+    private var isBranchReceived: Bool = false
     /// The bytes of the branch's pages, as far as this side knows them.
     private var pageBytes: Int = 0
     private let openedAt: Instant
@@ -125,7 +126,15 @@ struct Negotiation: Sendable {
         verdict != nil && offer.nonce != peerNonce
     }
 
-    mutating func didReceiveBranch() { verdict = .won }
+    /// Returns whether a branch answers this side's offer, and none has been accepted yet.
+    func isAnswered(by branch: Message.Branch) -> Bool {
+        branch.echoed == nonce && !isBranchReceived
+    }
+
+    mutating func didReceiveBranch() {
+        verdict = .won
+        isBranchReceived = true
+    }
 
     mutating func didTransferPages(fetchedBytes: Int, now: Instant) {
         pageBytes = branch?.pages.byteCount ?? fetchedBytes
