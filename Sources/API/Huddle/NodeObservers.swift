@@ -1,9 +1,13 @@
+import MeshSession
 import MeshWire
 import Synchronization
 
 /// What a node publishes for as long as it runs, in any room; any thread may subscribe.
 package final class NodeObservers: Sendable {
-    let roomUpdates: Broadcast<RoomUpdate> = Broadcast(capacity: 1024)
+    /// A merge reports its conflicts all at once, and they must not displace the updates around them.
+    static let updateCapacity: Int = 4 * SessionLimits.conflictEvents
+
+    let roomUpdates: Broadcast<RoomUpdate> = Broadcast(capacity: updateCapacity)
     package let notices: Broadcast<Notice> = Broadcast(capacity: 256)
     let sessions: Broadcast<SessionUpdate> = Broadcast(capacity: 1024)
 

@@ -37,7 +37,7 @@ public struct Room: Sendable {
 
     /// What happens in the room from now on, up to ``RoomUpdate/left``.
     ///
-    /// A reader more than 1,024 updates behind loses the oldest.
+    /// A reader more than 4,096 updates behind loses the oldest.
     public func updates() async -> MailboxSequence<RoomUpdate> {
         await stay.read { $0.subscribe() } ?? .finished
     }

@@ -27,7 +27,7 @@ package final class RoomStay {
     /// This node's file offers in the room that it has resumed, until they are restored.
     package internal(set) var formerOffers: FormerOffers?
 
-    private let updates: Broadcast<RoomUpdate> = Broadcast(capacity: 1024)
+    private let updates: Broadcast<RoomUpdate> = Broadcast(capacity: NodeObservers.updateCapacity)
     private let rooms: StoredRooms
     private let observers: NodeObservers
     private let log: EventLog?
