@@ -91,13 +91,7 @@ let package = Package(
         .target(name: "CWebAssets", path: "Sources/CLI/CWebAssets", exclude: ["Page"]),
         .systemLibrary(name: "CSystemd", path: "Sources/System/CSystemd"),
         .systemLibrary(name: "CSQLite", path: "Sources/System/CSQLite"),
-        .target(
-            name: "CBuildInfo",
-            path: "Sources/System/CBuildInfo",
-            cSettings: [
-                .define("HUDDLE_COMMIT", to: "\"\(Context.environment["HUDDLE_COMMIT"] ?? "")\"")
-            ]
-        ),
+        .target(name: "CBuildInfo", path: "Sources/System/CBuildInfo"),
 
         // The sans-IO core: arrows point only downward.
         layer("Core/MeshWire", ["CSodium"]),

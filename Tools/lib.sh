@@ -235,10 +235,21 @@ build_shipped_sodium() {
     return 1
 }
 
+# Prints the path of an object file that names the commit. The path depends on the commit, because SwiftPM
+# links again only if the command has changed.
+compile_commit() {
+    local commit object source=Sources/System/CBuildInfo
+    commit=${HUDDLE_COMMIT:-$(git describe --always --dirty --abbrev=12 --exclude '*' 2>/dev/null || echo unknown)}
+    object=$root/.build/commit/${commit//\//-}.o
+    rm -rf "${object%/*}"
+    mkdir -p "${object%/*}"
+    clang -c -fPIC -I $source/include "-DHUDDLE_COMMIT=\"$commit\"" -o "$object" $source/CBuildInfo.c && echo "$object"
+}
+
 # build_shipped PRODUCT: makes the shipped build, in .build/release.
 build_shipped() {
     # The Swift runtime is linked statically, so the executable also runs on machines without Swift.
-    local flags=(--static-swift-stdlib "${line_tables[@]}") library
+    local flags=(--static-swift-stdlib "${line_tables[@]}") library object
     for library in CoreFoundation _FoundationICU _FoundationCShims _FoundationCollections swiftSynchronization; do
         flags+=(-Xlinker "-l$library")
     done
@@ -247,9 +258,12 @@ build_shipped() {
             flags+=(-Xlinker "$library")
         done
     fi
+    if [ "$1" = huddle ]; then
+        object=$(compile_commit) || exit 1
+        flags+=(-Xlinker "$object")
+    fi
     [ -x .build/release/huddle ] || say "huddle: the first optimized build takes 10 to 20 minutes on two cores"
-    HUDDLE_COMMIT=${HUDDLE_COMMIT:-$(git describe --always --dirty --abbrev=12 --exclude '*' 2>/dev/null || echo unknown)} \
-        env -u HUDDLE_CHECKED -u HUDDLE_TEST_TARGETS swift build -c release --product "$1" "${flags[@]}" >&2 || exit 1
+    env -u HUDDLE_CHECKED -u HUDDLE_TEST_TARGETS swift build -c release --product "$1" "${flags[@]}" >&2 || exit 1
 }
 
 # On a terminal, shows the latest line of a phase's output beside its name.
