@@ -190,9 +190,10 @@ prepare_python() {
 }
 
 # The quick build: an ordinary debug build. Line tables are enough for backtraces and profiles, and take
-# less time than full debug information. SwiftPM needs the index to discover tests.
+# less time than full debug information. SwiftPM needs the index to discover tests. Each batch of files
+# loads all imports again, so large batches compile faster.
 line_tables=(-debug-info-format none -Xswiftc -gline-tables-only)
-quick_build=(swift build "${line_tables[@]}")
+quick_build=(swift build "${line_tables[@]}" -Xswiftc -driver-batch-size-limit -Xswiftc 200)
 
 # The checked build, for tests and sweeps: see Package.swift.
 checked_flags=(-c release -debug-info-format none -Xswiftc -enable-testing)

@@ -18,6 +18,16 @@ simulate_core() {
     counted "consensus" "$limit" Tools/sweep 1..2 --layer consensus
 }
 
+test_real_nodes() {
+    if has_package python3; then
+        counted "real nodes" "$limit" env PYTHONPATH=Sources/Clients/python:Tests/Rooms \
+            python3 -B -m unittest test_one_version
+    else
+        counted "real nodes" 10 echo "skipped: the tests of real nodes need python3"
+    fi
+    counted "demo" 120 Tools/demo
+}
+
 test_core() {
     prepare
     has_package python3 || install_packages python3
@@ -26,18 +36,13 @@ test_core() {
     counted "build" "$build_limit" env HUDDLE_TEST_TARGETS=HuddleCommand,$core_targets "${quick_build[@]}" \
         --build-tests || return
 
+    # Real nodes mostly wait, but they have real timeouts. So the other phases give way to them.
+    in_background test_real_nodes
+    renice 10 $BASHPID >/dev/null 2>&1
     in_background simulate_core
     run_tests "daemon tests" --no-parallel --filter '^DaemonTests' --skip "$background_daemon_tests"
     finish_background simulate_core
-
-    # Real nodes have real timeouts, so nothing runs beside them.
-    if has_package python3; then
-        counted "real nodes" "$limit" env PYTHONPATH=Sources/Clients/python:Tests/Rooms \
-            python3 -B -m unittest test_one_version
-    else
-        counted "real nodes" 10 echo "skipped: the tests of real nodes need python3"
-    fi
-    counted "demo" 120 Tools/demo
+    finish_background test_real_nodes
 
     cat <<'TEXT'
 
