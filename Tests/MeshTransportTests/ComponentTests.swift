@@ -113,6 +113,33 @@ struct LaneComponentTests {
         #expect(credit.admits(2 << 20))
     }
 
+    @Test("a channel stops in the middle of a message at the peer's limit")
+    func channelLimit() {
+        let channel = OutgoingChannel(
+            number: 0,
+            name: [],
+            trafficClass: .normal,
+            base: 0,
+            limit: 100
+        )
+        channel.messages.append(
+            OutgoingMessage(
+                token: 0,
+                trailer: ShortBytes(),
+                bytes: pattern(0, 300),
+                options: .reliable
+            )
+        )
+        var credit = SendCredit()
+        let packet = PacketBuilder()
+        packet.begin(capacity: 1200)
+        let hasStarted = channel.startNext(for: packet, credit: &credit)
+        let written = channel.writeRest(into: packet, isUrgent: false, credit: &credit)
+        #expect(hasStarted && written == nil)
+        #expect(channel.messages[0].sentOffset == 100)
+        #expect(!channel.canSend(credit))
+    }
+
     @Test("a window asks for one update when half of it is used, and doubles if that was quick")
     func window() {
         var window = ReceiveWindow(size: 1000, now: .zero)
