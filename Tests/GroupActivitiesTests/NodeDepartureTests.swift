@@ -1,3 +1,4 @@
+import Glibc
 import Testing
 
 @Suite("A program and the node that let it in")
@@ -35,6 +36,28 @@ struct NodeDepartureTests {
             try await program.expect("eligible true")
             program.tell("activate sequel")
             #expect(try await program.expect("session ").contains("sequel"))
+        }
+    }
+
+    @Test("a program soon tries again if its node did not answer")
+    func triesAgain() async throws {
+        try await withUser(isUp: false) { environment in
+            let node = try Peer("node", "huddle", ["up", "--loopback"], environment: environment)
+            defer { node.stop() }
+            try await node.expect("✓")
+            node.signal(SIGSTOP)
+            let program = try Peer(
+                "ada",
+                "SharePlayPeer",
+                ["-", "local"],
+                environment: environment
+            )
+            defer { program.stop() }
+            // An activation waits for the outcome of the first attempt.
+            program.tell("activate film")
+            try await program.expect("error ")
+            node.signal(SIGCONT)
+            try await program.expect("eligible true")
         }
     }
 }

@@ -150,8 +150,8 @@ public final class Conversation: Sendable {
 
     /// The process's own way into a room, if it was not told which; tried until there is one.
     ///
-    /// A node may be started after the program. A room that refuses is asked seldom, since each time
-    /// costs it an invitation.
+    /// A node may be started after the program, or fail to answer while it starts or stops. The pause
+    /// doubles with each refusal, because an attempt can cost the room an invitation.
     private func enter() {
         guard self === Self.process else { return }
         let isFirst = state.withLock { state in
@@ -162,6 +162,7 @@ public final class Conversation: Sendable {
         }
         guard isFirst else { return }
         Task {
+            var pause: Duration = .seconds(1)
             while state.withLock({ $0.node == nil }) {
                 do throws(EligibilityDiagnosis) {
                     let membership = try await LocalRoom.enter()
@@ -174,7 +175,8 @@ public final class Conversation: Sendable {
                     // What the program says itself meanwhile counts.
                     become(error, for: nil)
                     state.withLock { $0.firstAttempt }?.finish()
-                    try? await Task.sleep(for: error == .noRoom ? .seconds(2) : .seconds(60))
+                    pause = error == .noRoom ? .seconds(2) : min(pause * 2, .seconds(60))
+                    try? await Task.sleep(for: pause)
                 }
             }
         }
