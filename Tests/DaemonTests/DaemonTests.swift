@@ -185,6 +185,7 @@ struct DaemonTests {
             #expect(value["value"] == "v")
             let sessions = try await cluster.ask(program, "sessions")["sessions"]?.elements ?? []
             #expect(sessions.contains { $0["activity"] == "huddle.read" })
+            #expect(sessions.count <= 9, "unused sessions end once the room has more than eight")
         }
     }
 }
