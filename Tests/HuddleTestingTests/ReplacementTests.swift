@@ -121,4 +121,22 @@ struct ReplacementTests {
             #expect(await party.programs[1].session?.state == .joined)
         }
     }
+
+    @Test("the old session is invalidated before the new one arrives", arguments: [0, 1])
+    func order(initiator: Int) async throws {
+        try await withPrompt(seed: 44) { party, prompt in
+            try await party.participants[initiator].run {
+                _ = try await Canvas(title: "other").activate()
+            }
+            await party.simulation.advance(by: .seconds(1))
+            await prompt.answer()
+            await party.simulation.advance(by: .seconds(1))
+            for program in party.programs {
+                let lines = await program.lines
+                let end = try #require(lines.firstIndex { $0.contains("state invalidated") })
+                let start = try #require(lines.firstIndex { $0.hasSuffix("session other") })
+                #expect(end < start)
+            }
+        }
+    }
 }

@@ -48,6 +48,8 @@ final class SessionCore: Sendable {
     let local: Participant
     private let state = Mutex(State())
     private let calls: CallQueue = CallQueue()
+    /// Carries nothing, and finishes with the session.
+    private let lifetime: Broadcast<Void> = Broadcast(capacity: 1)
 
     /// How long a message of somebody unknown waits for the news of its join.
     private static let patience = Duration.seconds(2)
@@ -147,6 +149,12 @@ final class SessionCore: Sendable {
         channels.reliable.finish()
         channels.unreliable.finish()
         decodingFailures.finish()
+        lifetime.finish()
+    }
+
+    /// Waits until the session is over for this process.
+    func untilOver() async {
+        for await _ in lifetime.subscribe() {}
     }
 
     /// Whether this process takes part now.

@@ -75,6 +75,7 @@ final class SessionDirectory<ActivityType: GroupActivity>: SessionOffering {
             state.withLock({ $0.running[id] == nil && !$0.left.contains(id) })
         else { return }
         await desk.makeWay(for: update, of: node)
+        await awaitPredecessors(on: node)
         guard let local = await update.session.localParticipantToBe,
             let activity = try? ActivityPayload.decode(ActivityType.self, update.activity.payload)
         else { return }
@@ -96,6 +97,16 @@ final class SessionDirectory<ActivityType: GroupActivity>: SessionOffering {
             state.running[id] = offered
             state.subscribers.removeAll { $0.isAbandoned }
             for subscriber in state.subscribers { subscriber.send(offered) }
+        }
+    }
+
+    /// Waits until the sessions that a new one has replaced are invalidated, which other tasks do.
+    ///
+    /// Programs drop their current session on that news, so it must not arrive after the new session.
+    private func awaitPredecessors(on node: Node) async {
+        let cores: [SessionCore] = state.withLock { $0.running.values.map(\.value.core) }
+        for core in cores where core.session.node === node {
+            _ = await TimeLimit.value(within: TimeLimit.replacement) { await core.untilOver() }
         }
     }
 
