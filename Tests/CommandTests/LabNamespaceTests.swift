@@ -57,7 +57,9 @@ struct LabNamespaceTests {
             cp "$(command -v huddle)" $work; cd $work
             cat >p.sh <<'END'
             trap '' TERM
-            test "$(id -u) $(hostname) $HUDDLE_NODES" = "$1 a a,b"; huddle values set key 1
+            test "$(id -u) $(hostname) $HUDDLE_NODES" = "$1 a a,b"
+            # On a slow machine, the one SIGTERM at the end of the run can hit this command, which heeds it.
+            huddle values set key 1 || huddle values set key 1
             ping -c 3 -i 0.2 -W 30 b; ping -c 1 -W 30 fd77::2; env --block-signal=TERM iperf3 -c b -n 500k -f k
             test "$(ls /sys/class/net | xargs)" = "eth0 lo"; test -z "$(ip route show default)"
             END
