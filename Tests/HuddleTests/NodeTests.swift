@@ -80,6 +80,10 @@ struct NodeTests {
             state.policy = policy
             #expect(try RecordState(decoding: state.encoded).policy == policy)
         }
+        var durable = RecordState()
+        durable.hasDurableVoters = true
+        #expect(try RecordState(decoding: durable.encoded).hasDurableVoters)
+        #expect(try !RecordState(decoding: [0, 5, 16, 0]).hasDurableVoters)
         for wrong in [[9], [1, 0], [0, 0], [0, 3]] as [[UInt8]] {
             #expect(throws: WireError.self, "\(wrong)") { try RecordState(decoding: wrong) }
         }

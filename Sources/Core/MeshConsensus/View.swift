@@ -51,7 +51,7 @@ package struct PrimaryConfiguration: Hashable, Sendable {
     package var hasServers: Bool = false
 
     /// What a resumed room knows of its past, that there was one; nobody outweighs it.
-    static let unknown = Self(epoch: .zero, tags: [0], isCommitted: true)
+    package static let unknown = Self(epoch: .zero, tags: [0], isCommitted: true)
 
     /// Whether `tags` weigh more than half of the configuration.
     package func isOutweighed(by tags: [UInt64]) -> Bool {

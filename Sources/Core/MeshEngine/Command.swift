@@ -118,6 +118,8 @@ package struct RoomRecord: Sendable {
     package var genesisPolicy: PartitionPolicy = .available
     /// `nil` in a record of format version 1.
     package var roster: Roster?
+    /// Whether the room's voters had disks when this node last knew of them.
+    package var hasDurableVoters: Bool = false
     /// Whether the membership ends with the process, so that the record must not reach a disk.
     package var isTemporary: Bool = false
 

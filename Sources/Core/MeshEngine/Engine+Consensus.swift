@@ -104,6 +104,7 @@ extension Engine {
         events.append(.view(summary))
         reviewPlayback(now: now)
         runtime.follow(roster, now: now)
+        if runtime.noteVoters(), lifecycle.isMember { storeRecord() }
         guard runtime.isUsable else { return }
         guard lifecycle.isMember else { return transition(.usable, now: now) }
         // A node that has waited for a majority is in its first view only now.

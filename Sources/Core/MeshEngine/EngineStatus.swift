@@ -114,6 +114,9 @@ extension Engine {
     /// `nil` unless a large state is on its way, without which this node cannot be with the others.
     package var transferProgress: CatchUpProgress? { runtime?.consensus.progress }
 
+    /// Whether this side has lost the room's state in a restart, and other members keep it on disks.
+    package var lacksStoredState: Bool { runtime?.lacksStoredState == true }
+
     /// Whether the stored state may lack something that this node has acknowledged.
     package var isStale: Bool { runtime?.consensus.isStale == true }
 

@@ -59,6 +59,9 @@ package struct RoomSession: Hashable, Sendable {
         leadMode = blueprint.leadMode
     }
 
+    /// Whether a state machine would make it a stored session; an activity must still free its slot.
+    package var isStorable: Bool { lifetime == .untilEmpty && slot.isEmpty }
+
     /// The participant with this identifier.
     package func participant(_ id: ParticipantID) -> Participant? {
         participants.first { $0.id == id }

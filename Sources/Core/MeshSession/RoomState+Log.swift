@@ -92,10 +92,10 @@ extension RoomState {
         events.append(.sessionChanged(id))
     }
 
-    /// Lets a state machine outlast its programs if the room has a disk; an activity still frees its slot.
+    /// Lets a state machine outlast its programs if the room has a disk.
     mutating func storeMachine(sessionAt index: Int) {
-        guard sessions[index].log.machine != nil, sessions[index].lifetime == .untilEmpty,
-            sessions[index].slot.isEmpty, members.contains(where: \.process.isDurable)
+        guard sessions[index].log.machine != nil, sessions[index].isStorable,
+            members.contains(where: \.process.isDurable)
         else { return }
         sessions[index].lifetime = .stored
     }

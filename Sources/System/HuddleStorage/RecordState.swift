@@ -6,21 +6,23 @@ import MeshWire
 /// The `state` field of a room's record.
 ///
 /// ```
-/// genesis policy · 5 · format u8 (16) · hasPolicy u8 (· policy) ·
+/// genesis policy · 5 · format u8 (17) · hasPolicy u8 (· policy) · hasDurableVoters u8 ·
 /// [2 · roster | 3 · roster, if the node has a database | FF · removals, if it was removed or has left]
 /// ```
 /// Format 1 ends after the policy, or is empty. Formats 2 to 10 lack the 5 and their number, and format 11 may
-/// have `4 · 1` in their place. Before format 13, the genesis policy was the room's policy.
+/// have `4 · 1` in their place. Before format 13, the genesis policy was the room's policy. Format 17 adds
+/// `hasDurableVoters`.
 struct RecordState {
     /// The format of the record and of the room's database.
     ///
     /// A version refuses any later one, whose database it would take for damaged.
-    private static let format: UInt8 = 16
+    private static let format: UInt8 = 17
 
     var genesisPolicy: MeshConsensus.PartitionPolicy = .available
     /// `nil` if nobody has chosen one.
     var policy: MeshConsensus.PartitionPolicy?
     var roster: Roster?
+    var hasDurableVoters: Bool = false
     /// Whether the node stores the room in a database, so that a missing one is damage.
     var isDurable: Bool = false
     var isEvicted: Bool = false
@@ -37,6 +39,7 @@ struct RecordState {
         genesisPolicy.encode(into: &writer)
         writer.write([5, Self.format, policy == nil ? 0 : 1])
         policy?.encode(into: &writer)
+        writer.write(UInt8(hasDurableVoters ? 1 : 0))
         guard !isEvicted else {
             return writer.bytes + [0xff] + removals
         }
@@ -50,6 +53,7 @@ extension RecordState {
         genesisPolicy = room.record.genesisPolicy
         policy = room.record.policy
         roster = room.record.roster
+        hasDurableVoters = room.record.hasDurableVoters
         self.isDurable = isDurable
         isEvicted = room.standing != .member
         removals = room.encodedRemovals
@@ -64,6 +68,7 @@ extension RecordState {
             policy: policy
         )
         record.roster = roster
+        record.hasDurableVoters = hasDurableVoters
         record.genesisPolicy = genesisPolicy
         return isEvicted
             ? StoredRoom(former: record, encodedRemovals: removals) : StoredRoom(member: record)
@@ -85,6 +90,7 @@ extension RecordState {
             if !predatesChosenPolicy {
                 policy = try reader.readFlag() ? .init(reading: &reader) : nil
             }
+            if storedFormat >= 17 { hasDurableVoters = try reader.readFlag() }
             guard reader.remaining > 0 else { return }
             tag = try reader.read()
         }

@@ -57,6 +57,29 @@ struct TicketOfficeTests {
         try await check(.stateMachine, policy: policy, seed: seed, diskless: 1)
     }
 
+    @Test("a counter without a disk that restarts in a partition sells nothing that it could lose")
+    func restartedWithoutDisk() async throws {
+        let schedule: [ScheduledFault] = [
+            .init(kind: .kill, start: .milliseconds(2960), length: .milliseconds(1387), nodes: [2]),
+            .init(
+                kind: .partition,
+                start: .milliseconds(3850),
+                length: .milliseconds(4957),
+                nodes: [2]
+            ),
+            .init(
+                kind: .powerCut,
+                start: .milliseconds(8391),
+                length: .milliseconds(198),
+                nodes: [2]
+            ),
+        ]
+        try await OfficeDay(.stateMachine, policy: .available, seed: 688_836_160, disks: 2).run(
+            machines: 3,
+            under: schedule
+        )
+    }
+
     @Test("a restarted member that meets an outdated leader does not go on without a majority")
     func outdatedLeader() async throws {
         let schedule: [ScheduledFault] = [

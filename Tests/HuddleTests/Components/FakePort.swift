@@ -35,6 +35,7 @@ final class FakePort: EnginePort, @unchecked Sendable {
 
     var room: RoomState? = RoomState(digest: digest, pageDigest: digest)
     var writesAreFinal = true
+    var lacksStoredState = false
     var isRecovering = false
     var transferProgress: CatchUpProgress?
     var connectedPrograms: [NodeID] = []

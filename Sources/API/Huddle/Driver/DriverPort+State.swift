@@ -23,6 +23,7 @@ extension DriverPort: EngineState {
     var roster: Roster? { driver.engine.roster }
     var policy: MeshConsensus.PartitionPolicy? { driver.engine.policy }
     var writesAreFinal: Bool { driver.engine.writesAreFinal }
+    var lacksStoredState: Bool { driver.engine.lacksStoredState }
     var fenceRoom: UInt64? { driver.engine.fenceRoom }
     var isRecovering: Bool { driver.engine.isRecovering }
     var isStale: Bool { driver.engine.isStale }

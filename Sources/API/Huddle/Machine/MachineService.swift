@@ -50,9 +50,11 @@ final class MachineService {
 
     func view() throws(HuddleError) -> LogView {
         guard !port.isStopping, let state = session.state else { throw ending }
+        // A side that has lost the room's state has begun the session anew, unlike the members with disks.
+        let isStored: Bool =
+            state.lifetime == .stored || port.lacksStoredState && state.isStorable
         let lacksDisk: Bool =
-            state.lifetime == .stored
-            && session.room.view?.members.contains(where: \.isDurable) != true
+            isStored && session.room.view?.members.contains(where: \.isDurable) != true
         let view: ViewSummary? = lacksDisk ? nil : session.room.usableView
         let isJoined: Bool = state.participant(of: port.process) != nil
         // A replica waits for a join that is under way as it does after a long partition.

@@ -29,6 +29,8 @@ protocol EngineState: AnyObject {
     var policy: MeshConsensus.PartitionPolicy? { get }
     /// Whether writes and reads require the primary side unless their callers say otherwise.
     var writesAreFinal: Bool { get }
+    /// Whether this side has lost the room's state in a restart, and other members keep it on disks.
+    var lacksStoredState: Bool { get }
     /// The number by which a ``Fence`` names this room.
     var fenceRoom: UInt64? { get }
     /// Whether the node has only its stored state, and no view since its start.

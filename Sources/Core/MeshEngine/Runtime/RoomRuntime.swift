@@ -16,7 +16,7 @@ final class RoomRuntime {
     private let process: ProcessID
     private let identity: Identity
     private let configuration: EngineConfiguration
-    /// The record with which the stay began, and the addresses since.
+    /// The record with which the stay began, and what the node has noted since.
     private var base: RoomRecord
     private var observer: RoomObserver = RoomObserver(seen: .empty)
     private var submitter: Submitter
@@ -98,6 +98,18 @@ final class RoomRuntime {
         let former: [SocketAddress] = base.addresses.filter { !present.contains($0) }
         base.addresses = Array((present + former).prefix(Limits.members))
     }
+
+    /// Notes whether the room's voters have disks, and returns whether the record has changed by that.
+    func noteVoters() -> Bool {
+        guard consensus.isUsable, knowsVoters else { return false }
+        let areDurable: Bool = consensus.required.contains(where: \.isDurable)
+        return exchange(&base.hasDurableVoters, with: areDurable) != areDurable
+    }
+
+    /// Whether this side has lost the room's state in a restart, and other members keep it on disks.
+    var lacksStoredState: Bool { base.hasDurableVoters && !knowsVoters }
+
+    private var knowsVoters: Bool { consensus.required.contains { $0 != .unknown } }
 
     // MARK: The view
 
