@@ -55,12 +55,12 @@ extension Cluster {
 struct OfficeTests {
     private static let policies: [PartitionPolicy] = [.available, .majority(survivor: nil)]
 
-    @Test("a restarted founder keeps the quorum when the laptops leave", arguments: policies)
+    @Test("a restarted founder keeps the deciding vote", arguments: policies)
     func lastingRank(policy: PartitionPolicy) async throws {
-        try await Cluster.office(of: 3, policy: policy) { cluster in
+        try await Cluster.office(of: 2, policy: policy) { cluster in
             try await cluster.stop(0, .shutdown)
             try await cluster.start(0)
-            for laptop in 1...2 { try await cluster.stop(laptop) }
+            try await cluster.stop(1)
             #expect(try await cluster.canLock(on: 0))
         }
     }

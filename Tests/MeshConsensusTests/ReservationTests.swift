@@ -118,6 +118,25 @@ struct ReservationTests {
         #expect(last.reservations.ranks.map(\.voter) == (2...65).reversed().flatMap { votes($0) })
     }
 
+    @Test("only two durable members that are awake keep a third vote")
+    func thirdVote() throws {
+        let all = (1...4).map { member($0, isServer: false) }
+        var reservations = Reservations(ranks: [.init(voter: votes(4)[0], joined: position(4))])
+        reservations.keepsThirdVote = true
+        let valid = view(Array(all.prefix(2)), reservations)
+        #expect(try decoded(valid) == valid)
+        #expect(valid.absentVoters == votes(4) && valid.commitQuorum == 2)
+
+        var sleeper = all[1]
+        sleeper.ability -= 1
+        for members in [[all[0]], Array(all.prefix(3)), [all[0], sleeper]] {
+            #expect(!reservations.needsThirdVote(beside: members))
+            #expect(throws: WireError.self) { try decoded(view(members, reservations)) }
+        }
+        reservations.ranks = []
+        #expect(throws: WireError.self) { try decoded(view(valid.members, reservations)) }
+    }
+
     @Test("a view's servers are read back, unless its members could not commit")
     func coding() throws {
         let members = [member(1), member(2, isServer: false)]

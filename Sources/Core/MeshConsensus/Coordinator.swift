@@ -195,13 +195,15 @@ struct Coordinator: Sendable {
     /// Lowers this process's rank until it wakes, so that the others win a tie without it.
     mutating func setSleeping(_ isSleeping: Bool) { context.setSleeping(isSleeping) }
 
-    /// Whether this process is about to sleep, and would take the deciding vote along.
+    /// Whether this process is about to sleep, and would take along a vote that the others need.
     var owesPrimaryRole: Bool {
         guard context.isAsleep, context.role != .left, let view = context.view, view.primary,
             view.voters.count > 1
         else { return false }
         let isLowered: Bool = view.member(tag: context.me.tag)?.ability == context.ability
-        return isLowered ? !context.log.isViewCommitted : view.voters[0] == context.me.voter
+        guard !isLowered else { return !context.log.isViewCommitted }
+        return view.voters[0] == context.me.voter
+            || view.reservations.keepsThirdVote && view.isVoter(context.me)
     }
 
     private mutating func proposeAdoption(until end: Instant) {
@@ -327,7 +329,7 @@ struct Coordinator: Sendable {
         let wantsChange: Bool =
             hasPromisedAway || membership.isChangeDue(now: now)
             || pipeline.leader?.needsNewView(context) == true
-            || MembershipManager.areServersOutdated(in: view, context)
+            || MembershipManager.areVotersOutdated(in: view, context)
         guard !suspects.isEmpty || wantsChange && membership.mayChangeView(now: now) else { return }
         propose(membership.proposal(after: view, without: suspects, context))
     }

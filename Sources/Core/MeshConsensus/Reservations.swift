@@ -12,8 +12,24 @@ package struct Reservations: Hashable, Sendable {
     package var absentServers: [UInt64]?
     /// The most recently lost members first.
     package var ranks: [Rank] = []
+    /// Whether the first of ``ranks`` counts in quorums, beside the two durable members that are present.
+    package var keepsThirdVote: Bool = false
 
     package static let none: Reservations = Reservations()
+
+    /// The voters that count in quorums although they are absent.
+    var absentVoters: [UInt64] { absentServers ?? (keepsThirdVote ? [ranks[0].voter] : []) }
+
+    /// Returns whether a primary view of these members keeps the vote of an absent one.
+    ///
+    /// Of two voters, the first in rank wins the tie, and would go on with a single disk if the other
+    /// failed. So the configuration stops shrinking at three, as in Jajodia and Mutchler's hybrid voting.
+    /// Only a member that leaves or is about to sleep lets the other one go on alone.
+    func needsThirdVote(beside members: [Member]) -> Bool {
+        let voters: [Member] = members.filter(\.process.isDurable)
+        return absentServers == nil && !ranks.isEmpty && voters.count == 2
+            && !voters.contains(where: \.isAsleep)
+    }
 }
 
 /// Chooses the servers of a new primary view.

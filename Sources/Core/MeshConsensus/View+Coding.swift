@@ -57,15 +57,17 @@ extension Reservations.Rank: WireValue {
 }
 
 extension Reservations {
-    /// The flags of a view that say which parts follow.
-    fileprivate var flags: UInt8 { (absentServers == nil ? 0 : 4) | (ranks.isEmpty ? 0 : 8) }
+    /// The flags of a view that say which parts follow, and whether a third vote is kept.
+    fileprivate var flags: UInt8 {
+        (absentServers == nil ? 0 : 4) | (ranks.isEmpty ? 0 : 8) | (keepsThirdVote ? 32 : 0)
+    }
 
     fileprivate func encode(into writer: inout ByteWriter) {
         if let absentServers { writer.put(absentServers) }
         if !ranks.isEmpty { writer.put(ranks) }
     }
 
-    /// Throws unless the servers among `members` can commit without the absent ones.
+    /// Throws unless the voters among `members` can commit without the absent ones.
     fileprivate init(
         reading reader: inout ByteReader,
         flags: UInt8,
@@ -77,9 +79,14 @@ extension Reservations {
             let absent: [UInt64] = try reader.take(atMost: min(present, Limits.members - present))
             absentServers = absent
         }
-        guard flags & 8 != 0 else { return }
-        ranks = try reader.take(atMost: Limits.members)
-        guard !ranks.isEmpty else { throw .invalid(at: reader.offset) }
+        if flags & 8 != 0 {
+            ranks = try reader.take(atMost: Limits.members)
+            guard !ranks.isEmpty else { throw .invalid(at: reader.offset) }
+        }
+        keepsThirdVote = flags & 32 != 0
+        guard !keepsThirdVote || flags & 1 != 0 && needsThirdVote(beside: members) else {
+            throw .invalid(at: reader.offset)
+        }
     }
 }
 
@@ -95,7 +102,7 @@ extension View: WireValue {
 
     init(reading reader: inout ByteReader) throws(WireError) {
         let (epoch, start): (Epoch, Position) = try (reader.take(), reader.take())
-        let (startHash, flags): (Digest, UInt8) = try (reader.take(), reader.takeFlags(31))
+        let (startHash, flags): (Digest, UInt8) = try (reader.take(), reader.takeFlags(63))
         let members: [Member] = try Member.readList(&reader)
         guard start.epoch == epoch, !members.isEmpty else { throw .invalid(at: reader.offset) }
         try self.init(

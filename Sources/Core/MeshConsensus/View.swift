@@ -11,13 +11,16 @@ package struct Member: Hashable, Sendable {
 
     /// The ability by which a durable process declares itself a server.
     package static let serverAbility: UInt8 = 255
+    private static let durableAbility: UInt8 = 192
 
     /// A process with a disk outranks the others, whose views could not outlast them.
     package static func ability(of process: ProcessID, isServer: Bool) -> UInt8 {
-        !process.isDurable ? 128 : isServer ? serverAbility : 192
+        !process.isDurable ? 128 : isServer ? serverAbility : durableAbility
     }
 
     package var isServer: Bool { ability == Self.serverAbility && process.isDurable }
+    /// Whether a durable member has lowered its ability, because it is about to sleep.
+    var isAsleep: Bool { ability == Self.durableAbility - 1 }
 
     /// A member that joined at `joined`.
     package init(process: ProcessID, ability: UInt8, joined: Position) {
@@ -39,7 +42,7 @@ package struct Member: Hashable, Sendable {
 package struct PrimaryConfiguration: Hashable, Sendable {
     /// The view it was the membership of.
     package var epoch: Epoch
-    /// The view's ``View/voters``, and after them its absent servers.
+    /// The view's ``View/voters``, and after them its ``View/absentVoters``.
     package var tags: [UInt64]
     /// Whether the view is known to have committed.
     package var isCommitted: Bool
@@ -150,15 +153,16 @@ package struct View: Hashable, Sendable {
     package var reservations: Reservations { lists.reservations }
     /// Whether only servers vote; such a view is primary.
     package var hasServers: Bool { lists.reservations.absentServers != nil }
-    package var absentServers: [UInt64] { lists.reservations.absentServers ?? [] }
+    /// The voters that count in quorums although they are no members.
+    package var absentVoters: [UInt64] { lists.reservations.absentVoters }
 
     /// How many of the ``voters`` must hold an entry before it commits.
     ///
-    /// That is a majority of them and the absent servers together. If exactly half are absent, the
+    /// That is a majority of them and the absent voters together. If exactly half are absent, the
     /// present ones win the tie, because they include the first in rank.
     package var commitQuorum: Int {
         let present: Int = lists.voters.count
-        return min(present, (present + (lists.reservations.absentServers?.count ?? 0)) / 2 + 1)
+        return min(present, (present + absentVoters.count) / 2 + 1)
     }
 
     /// Whether a member counts in quorums.

@@ -130,6 +130,7 @@ struct Proposal: Sendable {
         var reservations: Reservations = .none
         if isPrimary, servers.hasServers { reservations.absentServers = servers.absent }
         reservations.ranks = seniority.reserved(without: ranked, retired: context.retired)
+        reservations.keepsThirdVote = isPrimary && reservations.needsThirdVote(beside: ranked)
         let view: View = View(
             epoch: epoch,
             members: ranked,

@@ -41,13 +41,11 @@ struct MembershipManager: Sendable {
         !leaving.isEmpty || !expelled.isEmpty || joinAt.map { now >= $0 } ?? false
     }
 
-    /// Returns whether a primary view has to be replaced only because the room's servers have changed.
-    static func areServersOutdated(in view: View, _ context: Context) -> Bool {
-        guard !view.hasServers else {
-            return view.absentServers.contains(where: context.retired.contains)
-        }
+    /// Returns whether a primary view has to be replaced only because the room's voters have changed.
+    static func areVotersOutdated(in view: View, _ context: Context) -> Bool {
         // Servers outrank all others.
-        return view.primary && view.members[0].isServer
+        let hasFirstServer: Bool = view.primary && !view.hasServers && view.members[0].isServer
+        return hasFirstServer || view.absentVoters.contains(where: context.retired.contains)
     }
 
     /// Returns whether the rate limit allows a view change that no failure forces.

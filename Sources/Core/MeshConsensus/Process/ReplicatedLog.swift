@@ -87,7 +87,7 @@ struct ReplicatedLog: Sendable {
         guard view.primary else { return view.required }
         var own: PrimaryConfiguration = PrimaryConfiguration(
             epoch: view.epoch,
-            tags: view.hasServers ? view.voters + view.absentServers : view.voters,
+            tags: view.voters + view.absentVoters,
             isCommitted: isViewCommitted,
             isForced: view.forced
         )

@@ -10,7 +10,7 @@ package struct Holders: Sendable {
         "when a write is acknowledged, a majority of a view of its branch holds it"
 
     private var members: [Epoch: [UInt64]] = [:]
-    /// The number of absent servers, which count toward a majority too.
+    /// The number of absent voters, which count toward a majority too.
     private var absent: [Epoch: Int] = [:]
     /// How far each process came in the log of each view.
     private var heads: [Epoch: [UInt64: UInt64]] = [:]
@@ -22,7 +22,7 @@ package struct Holders: Sendable {
         if let view = seen.view, members[view.epoch] == nil {
             // order: those of a view are an array
             members[view.epoch] = view.members.map(\.process).filter(view.isVoter).map(\.tag)
-            absent[view.epoch] = view.absentServers.count
+            absent[view.epoch] = view.absentVoters.count
         }
         guard last[seen.life] != seen.head else { return }
         last[seen.life] = seen.head

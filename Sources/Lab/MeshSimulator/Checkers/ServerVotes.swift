@@ -25,7 +25,7 @@ struct ServerVotes {
         let present: [ProcessID] = view.members.map(\.process).filter {
             servers.contains($0) && (view.isVoter($0) || !resigning.contains($0))
         }
-        let votes: [UInt64] = view.voters + view.absentServers
+        let votes: [UInt64] = view.voters + view.absentVoters
         if view.hasServers, view.voters != present.map(\.voter) {
             throw Violation(Self.invariant, "the voters of \(view.epoch) are not its servers")
         }
@@ -47,7 +47,7 @@ struct ServerVotes {
             return "the servers of \(view.epoch) neither vote alone nor lead"
         }
         // order: only tested for a match
-        let isAwaited: Bool = formerMembers.contains { view.absentServers.contains(where: $0.owns) }
+        let isAwaited: Bool = formerMembers.contains { view.absentVoters.contains(where: $0.owns) }
         return isAwaited ? "\(view.epoch) keeps the vote of a former member" : nil
     }
 }
