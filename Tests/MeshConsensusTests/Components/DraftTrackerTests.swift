@@ -19,4 +19,17 @@ import Testing
         #expect(drafts.prepared(context) == peer(9))
         #expect(!drafts.isTransferring(with: peer(9), context))
     }
+
+    @Test("a rehearsed merge goes before any other, and otherwise the lower tag decides")
+    func precedence() throws {
+        var context = Context.fixture(me: 1)
+        let view = try #require(context.view)
+        let rehearsed = Negotiation(with: peer(8), view: view, isPrepared: true, &context)
+        #expect(!rehearsed.yields(to: peer(7), isRehearsed: false))
+        #expect(rehearsed.yields(to: peer(7), isRehearsed: true))
+        let plain = Negotiation(with: peer(8), view: view, &context)
+        #expect(plain.yields(to: peer(9), isRehearsed: true))
+        #expect(plain.yields(to: peer(7), isRehearsed: false))
+        #expect(!plain.yields(to: peer(9), isRehearsed: false))
+    }
 }

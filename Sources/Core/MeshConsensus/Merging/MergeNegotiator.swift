@@ -228,9 +228,11 @@ struct MergeNegotiator: Sendable {
             // One unresponsive branch must not hold up the others.
             let hasFailed: Bool =
                 failed.map { $0.peer == process.tag && context.now < $0.until } ?? false
+            let isRehearsed: Bool = offer.bulk == .prepared || drafts.prepared(context) == process
             // An offer can arrive after the end of its negotiation, and each restart would cause the next.
             guard status.isSteady, !hasFailed, offer.echoed != endedNonce,
-                negotiation?.yields(to: process) ?? (preparation == nil), !isFetchingDraft
+                negotiation?.yields(to: process, isRehearsed: isRehearsed) ?? (preparation == nil),
+                !isFetchingDraft
             else { return context.send(.mergeEnd(nonce: offer.nonce), to: process) }
             start(with: process, status, &context)
         }

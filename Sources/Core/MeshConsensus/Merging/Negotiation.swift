@@ -19,6 +19,7 @@ struct Negotiation: Sendable {
     private var isLarge: Bool = false
     private var hasFork: Bool = false
     private var peerHasFork: Bool = false
+    private var isPeerPrepared: Bool = false
     private var peerNonce: UInt64 = 0
     private let mine: BranchSummary
     private var theirs: BranchSummary?
@@ -119,7 +120,13 @@ struct Negotiation: Sendable {
     }
 
     /// Returns whether to drop this negotiation for one with another leader.
-    func yields(to other: ProcessID) -> Bool { verdict == nil && other.tag < peer.tag }
+    ///
+    /// A merge that has been rehearsed goes first. Otherwise, on long links, a third leader could interrupt
+    /// it at every attempt while it waits for the same loser's preview.
+    func yields(to other: ProcessID, isRehearsed: Bool) -> Bool {
+        guard verdict == nil else { return false }
+        return isRehearsed == (isPrepared || isPeerPrepared) ? other.tag < peer.tag : isRehearsed
+    }
 
     /// Returns whether the peer has started over after the verdict.
     func isRestarted(by offer: Message.MergeOffer) -> Bool {
@@ -150,6 +157,7 @@ struct Negotiation: Sendable {
         if peerNonce != offer.nonce {
             assert(verdict == nil)
             (peerNonce, theirs, resendAt, progressAt) = (offer.nonce, offer.summary, now, now)
+            isPeerPrepared = offer.bulk == .prepared
             let merger: BranchMerger = BranchMerger(context.log)
             isLarge = merger.isLarge(for: offer.summary.history)
             hasFork = merger.checkpoint(atForkWith: offer.summary.history) != nil
