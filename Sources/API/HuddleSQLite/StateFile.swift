@@ -109,8 +109,10 @@ final class StateFile {
             throw .system(path: mark.path, message: "\(error)")
         }
         inodes = inodes ?? currentInodes
-        guard DispatchTime.now() >= nextMarkSync else { return }
-        nextMarkSync = DispatchTime.now() + Self.markDelay
+        let now: DispatchTime = .now()
+        guard now >= nextMarkSync else { return }
+        // After a pause, the mark on the disk is old enough to pass for a copy if the power fails now.
+        nextMarkSync = now >= nextMarkSync + Self.markDelay ? now : now + Self.markDelay
         DispatchQueue.global().asyncAfter(deadline: nextMarkSync, execute: mark.sync)
     }
 
