@@ -89,6 +89,34 @@ struct ThirdVoteTests {
         }
     }
 
+    @Test("an error names a member that has shut down")
+    func nameInError() async throws {
+        try await Cluster.withoutThird(after: .shutdown) { cluster in
+            await cluster.machines[1].stop(.kill)
+            try await cluster.run(for: .seconds(3))
+            let program = try cluster.program(on: 0)
+            var answer: Program.Answer?
+            program.ask("values.set", ["key": "k", "value": "v"]) { answer = $0 }
+            try await cluster.run(for: .seconds(4)) { answer != nil }
+            #expect("\(String(describing: answer))".contains("1 of the members bob, cy"))
+        }
+    }
+
+    @Test("a member that returns alone names all that can end its wait", arguments: [true, false])
+    func returnsAlone(stopsFirst: Bool) async throws {
+        try await Cluster.room(of: 4) { cluster in
+            if stopsFirst {
+                await cluster.machines[3].stop(.shutdown)
+                try await cluster.run(for: .seconds(3))
+            }
+            for machine in cluster.machines.prefix(stopsFirst ? 3 : 4) { await machine.stop(.kill) }
+            try await cluster.machines[3].start()
+            try await cluster.run(for: .seconds(6))
+            let gap = try await cluster.ask(cluster.program(on: 3), "status")["room"]?["waitsFor"]
+            #expect(gap?["count"] == 2 && gap?["members"]?.elements?.count == 3)
+        }
+    }
+
     @Test("a member that has left or was removed keeps no vote", arguments: [true, false])
     func formerMember(hasLeft: Bool) async throws {
         try await Cluster.room(of: 3) { cluster in
@@ -97,7 +125,6 @@ struct ThirdVoteTests {
             try await cluster.run(for: .seconds(3))
             if !hasLeft {
                 try await cluster.ask(cluster.program(on: 0), "room.remove", ["member": "cy"])
-                try await cluster.run(for: .seconds(1))
             }
             await cluster.machines[1].stop(.kill)
             #expect(try await cluster.sellsSeat(on: 0))

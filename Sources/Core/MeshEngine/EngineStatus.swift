@@ -132,6 +132,12 @@ extension Engine {
         return Set(present + nodes(voting: voting))
     }
 
+    /// Returns whether this side is primary, and its successor may need a durable node's vote.
+    package func countsVote(of node: NodeID) -> Bool {
+        guard let runtime, view?.primary == true else { return false }
+        return runtime.consensus.required.contains { $0.tags.contains(where: node.owns) }
+    }
+
     /// `nil` if this side is primary, or hears enough voters to become that.
     package var missingQuorum: MissingQuorum? {
         runtime?.consensus.quorumGap.map {

@@ -158,6 +158,7 @@ final class FakePort: EnginePort, @unchecked Sendable {
     var isStale: Bool { false }
     var missingQuorum: MissingQuorum? { nil }
     var owesPrimaryRole: Bool { false }
+    func countsVote(of node: NodeID) -> Bool { false }
     var invites: [OpenInvite] { [] }
     var reservedInvites: [OpenInvite] { [] }
     var lastingInvites: LastingInvites? { nil }

@@ -30,6 +30,7 @@ extension DriverPort: EngineState {
     var transferProgress: CatchUpProgress? { driver.engine.transferProgress }
     var missingQuorum: MissingQuorum? { driver.engine.missingQuorum }
     var owesPrimaryRole: Bool { driver.engine.owesPrimaryRole }
+    func countsVote(of node: NodeID) -> Bool { driver.engine.countsVote(of: node) }
 
     func isParticipant(in session: SessionID) -> Bool {
         let process: ProcessID = process

@@ -41,6 +41,8 @@ protocol EngineState: AnyObject {
     var missingQuorum: MissingQuorum? { get }
     /// Whether the others still need this node in order to be the primary side.
     var owesPrimaryRole: Bool { get }
+    /// Returns whether this side is primary, and its successor may need a durable node's vote.
+    func countsVote(of node: NodeID) -> Bool
 
     /// Returns whether this process takes part in a session, without copying the state.
     func isParticipant(in session: SessionID) -> Bool

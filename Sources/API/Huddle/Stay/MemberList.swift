@@ -1,6 +1,5 @@
 import HuddleStorage
 import MeshConsensus
-import MeshCrypto
 import MeshEngine
 import MeshSession
 package import MeshWire
@@ -9,6 +8,8 @@ package import MeshWire
 package struct MemberList {
     /// How long a node that leaves waits for its programs to go first.
     static let dismissalTimeout: Duration = .seconds(2)
+    /// How long a removal waits for the view in which its target has no vote.
+    private static let retirementTimeout: Duration = .seconds(3)
 
     private let room: RoomContext
     private let port: any EnginePort
@@ -114,6 +115,8 @@ package struct MemberList {
         let event: Event? = await port.perform(cancellation: .ignored) { .remove($0, member) }
         guard case .removed(_, let isDone)? = event else { throw port.abandoned }
         guard isDone else { throw refusal(toRemove: member) }
+        // A failure right after the removal must not leave the room waiting for the removed member.
+        await wait(atMost: Self.retirementTimeout) { port.countsVote(of: member) }
         await rooms.finishSaving()
         guard let failure = rooms.storage.failure else { return }
         throw HuddleError(
@@ -126,10 +129,12 @@ package struct MemberList {
     func dismissPrograms() async {
         guard !port.connectedPrograms.isEmpty else { return }
         port.handle(.dismissPrograms)
-        let deadline: Instant = port.now + Self.dismissalTimeout
-        while !port.connectedPrograms.isEmpty, port.now < deadline, !port.isStopping,
-            !Task.isCancelled
-        {
+        await wait(atMost: Self.dismissalTimeout) { !port.connectedPrograms.isEmpty }
+    }
+
+    private func wait(atMost limit: Duration, while isPending: () -> Bool) async {
+        let deadline: Instant = port.now + limit
+        while isPending(), port.now < deadline, !port.isStopping, !Task.isCancelled {
             await port.sleep(for: .milliseconds(5))
         }
     }
@@ -147,7 +152,7 @@ package struct MemberList {
     }
 
     private func refusal(toRemove member: NodeID) -> HuddleError {
-        let problem: String = "cannot remove \(member.shortFingerprint)"
+        let problem: String = "cannot remove \(profiles.label(of: member))"
         guard port.mayBeWithMajority(member) else {
             return HuddleError(
                 .refused,

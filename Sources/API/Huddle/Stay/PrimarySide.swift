@@ -1,5 +1,4 @@
 import MeshConsensus
-import MeshCrypto
 package import MeshEngine
 import MeshWire
 
@@ -35,10 +34,7 @@ package struct PrimarySide {
         guard let missing = missingQuorum else {
             return "\(problem); enough members are in reach, but have not formed a view yet"
         }
-        let names: [String] = missing.nodes.map { node in
-            let name: String = profiles.name(of: node)
-            return name.isEmpty ? node.shortFingerprint : name
-        }
+        let names: [String] = missing.nodes.map(profiles.label)
         return "\(problem), and waits for \(missing.describe(names: names))"
     }
 

@@ -1,3 +1,4 @@
+import MeshCrypto
 import MeshEngine
 import MeshSession
 import MeshWire
@@ -35,6 +36,14 @@ final class ProfileCache {
     func name(of node: NodeID) -> String {
         let member: RoomMember? = port.room?.members.first { $0.process.nodeID == node }
         return member.map { self[$0.process].profile.name } ?? ""
+    }
+
+    /// Names a node in an error: as it is or was last shown, or else by its fingerprint.
+    func label(of node: NodeID) -> String {
+        let former: [String] = entries.filter { $0.process.nodeID == node }.map(
+            \.verified.profile.name
+        )
+        return (former + [name(of: node)]).last { !$0.isEmpty } ?? node.shortFingerprint
     }
 
     /// Returns a participant as the public interface shows it.

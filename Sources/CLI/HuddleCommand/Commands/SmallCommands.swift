@@ -92,6 +92,7 @@ enum AdoptCommand {
                 ? "this partition is already the primary; nothing to do"
                 : "this partition is now the primary: this node "
                     + (others.isEmpty ? "alone" : "and \(others)")
+                    + "\nit lacks any write that only the missing members have"
                     + "\nif the missing members return, what both sides wrote may conflict; "
                     + "see 'huddle values conflicts' then"
         }

@@ -17,21 +17,21 @@ package struct QuorumGap: Hashable, Sendable {
         }
         let tags: [UInt64] = [context.me.tag] + peers
         let stale: [UInt64] = Quorum.stale(context)
-        let unmet: PrimaryConfiguration? = context.log.required.first {
+        // The newest names those that ran last; a node that has left still requires its own view too.
+        let unmet: PrimaryConfiguration? = context.log.required.last {
             !Quorum.isMet([$0], by: tags, stale: stale, or: [], context)
         }
         guard let unmet else { return nil }
         let heard: [UInt64] = Quorum.votes(of: tags, context)
         let trusted: [UInt64] = Quorum.votes(of: tags.filter { !stale.contains($0) }, context)
         let missing: [UInt64] = unmet.tags.filter { !heard.contains($0) }
-        // The first in rank weighs most, so no other choice needs fewer.
-        let count: Int =
+        // Fewer may do with the first in rank. But if only it were named, its loss would seem to call for
+        // an adoption, although the others could still go on with every write.
+        count =
             missing.indices.map { $0 + 1 }.first {
-                unmet.isOutweighed(by: trusted + missing.prefix($0))
+                unmet.isOutweighed(by: trusted + missing.suffix($0))
             } ?? missing.count
-        let isAnyEnough: Bool = unmet.isOutweighed(by: trusted + missing.suffix(count))
-        voters = isAnyEnough ? missing : Array(missing.prefix(count))
-        self.count = count
+        voters = missing
         areServers = unmet.hasServers
     }
 }
