@@ -61,6 +61,24 @@ import Testing
         #expect(install.view?.primary == true)
     }
 
+    @Test("a candidate starts over above the epoch that a promiser has learned since its promise")
+    func promiserAhead() throws {
+        var context = Context.fixture(me: 2)
+        var election = Election(now: context.now)
+        let members = Array(try #require(context.view).members.dropFirst())
+        _ = election.propose(Proposal(.suspicion, members: members), &context)
+        var promise = Message.Promise(Context.fixture(me: 3))
+        promise.lastView = Epoch(counter: 7, proposer: 1)
+        promise.head = Position(epoch: promise.lastView, index: 2)
+        let status = Election.Status(hasLiveLeader: false, prefersQuorum: false)
+        let inbound = Inbound(.promise(promise), from: 3, in: context.log.promised)
+        #expect(election.receive(inbound, status, &context).isEmpty)
+        context.pass(100)
+        _ = election.tick(prefersQuorum: false, &context)
+        #expect(context.takeSent() == ["prepare>3", "prepare>3"])
+        #expect(context.log.promised == Epoch(counter: 8, proposer: 2))
+    }
+
     @Test("without a majority a candidate writes a view that is not primary")
     func minority() throws {
         var context = Context.fixture(me: 3)

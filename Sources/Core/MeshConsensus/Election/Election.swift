@@ -163,6 +163,13 @@ struct Election: Sendable {
             step = candidate?.receive(vote, from: process, status, context)
             if step == nil { return tick(prefersQuorum: status.prefersQuorum, &context) }
         case .promise(let promise) where candidate?.epoch == epoch:
+            // A learner goes on fetching after its promise, and epochs must not fall along a log.
+            guard promise.head.epoch < epoch else {
+                guard !isTooHigh(promise.head.epoch) else { break }
+                observe(promise.head.epoch)
+                step = candidate?.receiveReject(isVeto: false, from: process, &context)
+                break
+            }
             step = candidate?.receive(promise, from: process, &context)
         case .reject(let promised, let isVeto) where !isTooHigh(promised):
             observe(promised)
