@@ -15,25 +15,34 @@ struct HistoryModel {
         var contained: Set<Epoch> = []
         /// Those of them that it went through.
         var own: Set<Epoch> = []
+        /// The entries within views that its state contains.
+        var entries: Set<Position> = []
     }
 
     /// The wrong answers that merges gave.
     private(set) var failures: [String] = []
     /// The number of merges that had a single fork, and of those that found it.
     private(set) var forks = (existing: 0, found: 0)
+    /// The number of merges that started from the state at their fork.
+    private(set) var baseCount = 0
 
     private var sides: [Side] = []
     /// Each side as it was before each of its views.
     private var snapshots: [Side] = []
     /// The first entry of each view, and the views that its state contains.
     private var views: [Epoch: (start: Position, past: Set<Epoch>)] = [:]
+    /// The entries that the state at each position contains.
+    private var states: [Position: Set<Position>] = [.zero: []]
     private var random: SeededGenerator
     /// The nodes up to this number have disks.
     private let disks: UInt64
     private let restoresBackups: Bool
+    /// Whether views have entries, of which each side may contain a different number.
+    private let writes: Bool
     private let spy = MergeSpy()
 
-    init(seed: UInt64, limits: RetentionLimits, restoresBackups: Bool) {
+    init(seed: UInt64, limits: RetentionLimits, restoresBackups: Bool, writes: Bool = false) {
+        self.writes = writes
         random = SeededGenerator(seed: seed)
         let count = 3 + random.next() % 4
         (disks, self.restoresBackups) = (1 + random.next() % count, restoresBackups)
@@ -56,6 +65,7 @@ struct HistoryModel {
         sides.shuffle(using: &random)
         var side = sides.removeLast()
         side.nodes.shuffle(using: &random)
+        if writes { write(&side) }
         let canSplit = side.nodes.count > 1
         if canSplit, random.happens(0.35) {
             split(&side)
@@ -85,7 +95,11 @@ struct HistoryModel {
     }
 
     private mutating func split(_ side: inout Side) {
-        let old = side
+        var old = side
+        // Either part may miss the last entry.
+        if writes, random.happens(0.3) {
+            if random.happens(0.5) { write(&old) } else { write(&side) }
+        }
         // Those who leave may miss the last view that lists them.
         if random.happens(0.2) { advance(&side) }
         var leaving = [side.nodes.removeLast()]
@@ -108,6 +122,11 @@ struct HistoryModel {
 
     private mutating func advance(_ side: inout Side, departed: [ProcessID] = []) {
         appendView(to: &side, departed: departed)
+        commit(&side)
+    }
+
+    private mutating func write(_ side: inout Side) {
+        side.entries.insert(side.log.sequence(.noop))
         commit(&side)
     }
 
@@ -136,9 +155,12 @@ struct HistoryModel {
         side.contained.formUnion((loser?.contained ?? []).union([epoch]))
         side.own.insert(epoch)
         views[epoch] = (start, side.contained)
+        states[start] = side.entries
+        side.entries.formUnion(loser?.entries ?? [])
     }
 
-    private func commit(_ side: inout Side) {
+    private mutating func commit(_ side: inout Side) {
+        states[side.log.chain.headPosition] = side.entries
         side.log.commit(through: side.log.head)
         while side.log.applyNext() != nil {}
     }
@@ -154,7 +176,10 @@ struct HistoryModel {
         else { return failures.append("a side cannot hand its branch over") }
         let before = winner
         // A node may miss the merge, whether the new view lists it or not.
-        let missing = random.happens(0.2) ? Array(loser.nodes.suffix(1)) : []
+        var missing = random.happens(0.2) ? Array(loser.nodes.suffix(1)) : []
+        // If the leader misses it too, the branch goes on in its view.
+        let stays = writes && random.happens(0.3)
+        if stays { missing = loser.nodes }
         winner.nodes += loser.nodes.dropLast(random.happens(0.5) ? missing.count : 0)
         appendView(to: &winner, merging: loser)
         var job = BranchMerger(winner.log).merge(handed)
@@ -171,10 +196,20 @@ struct HistoryModel {
         )
         commit(&winner)
         check(spy.history, winner: before, loser: loser)
+        checkBase(shared: before.entries.intersection(loser.entries))
         guard !missing.isEmpty else { return }
-        diverge(missing, from: loser)
+        if stays { sides.append(loser) } else { diverge(missing, from: loser) }
         winner.nodes.removeAll(where: missing.contains)
         advance(&winner)
+    }
+
+    /// What both sides have and the base lacks would count as a change of each.
+    private mutating func checkBase(shared: Set<Position>) {
+        guard let fork = spy.history.fork, spy.hadBase else { return }
+        baseCount += 1
+        if states[fork] != shared {
+            failures.append("the base at \(fork) lacks entries that both sides contain")
+        }
     }
 
     /// A merge may know less than the truth, but what it claims to know must be true.
@@ -205,12 +240,13 @@ struct HistoryModel {
 
 /// A state machine without a state, which keeps what the latest merge knew of both histories.
 private final class MergeSpy: StateMachine {
-    private let latest = Mutex(SharedHistory())
+    private let latest = Mutex((history: SharedHistory(), hadBase: false))
 
-    var history: SharedHistory { latest.withLock { $0 } }
+    var history: SharedHistory { latest.withLock { $0.history } }
+    var hadBase: Bool { latest.withLock { $0.hadBase } }
 
     func plan(_ branch: LosingBranch) -> MergePlan {
-        latest.withLock { $0 = branch.history }
+        latest.withLock { $0 = (branch.history, branch.base != nil) }
         return MergePlan(outcomes: [], patch: [])
     }
 

@@ -30,6 +30,31 @@ struct RandomHistoryTests {
         #expect(try run(views: 1_024, absences: 64, restoresBackups: true) == 1)
     }
 
+    @Test(
+        "a merge starts only from a state that has every entry that both sides share",
+        arguments: [(1_024, 64), (3, 64), (3, 1)]
+    )
+    func bases(views: Int, absences: Int) throws {
+        var limits = RetentionLimits()
+        limits.views = views
+        limits.absences = absences
+        // In seed 116, both sides take in more of one view after their fork.
+        let seeds = Self.isLong ? Self.seeds : Array(101...130)
+        var used = 0
+        for seed in seeds {
+            var model = HistoryModel(
+                seed: seed,
+                limits: limits,
+                restoresBackups: false,
+                writes: true
+            )
+            for _ in 0..<30 { model.step() }
+            try #require(model.failures.isEmpty, "seed \(seed)")
+            used += model.baseCount
+        }
+        #expect(used > seeds.count * 3)
+    }
+
     @Test("histories that keep three views and every absence find most forks, and no wrong one")
     func withAbsences() throws {
         #expect(try run(views: 3, absences: 64) > 0.9)

@@ -82,9 +82,9 @@ struct BranchMerger {
     }
 
     func checkpoint(atForkWith other: Lineage) -> Replica? {
-        guard case .at(let position) = Fork(Lineage(views: replica.lineage, head: log.head), other)
-        else { return nil }
-        return source.checkpoints.first { $0.applied == position }
+        let own: Lineage = Lineage(views: replica.lineage, head: log.head)
+        guard case .at(let position) = Fork(own, other) else { return nil }
+        return source.checkpoints.first { $0.applied == position && $0.isBase(of: own, and: other) }
     }
 
     /// Returns my branch, or `nil` until all of it is applied; a draft is the applied part, without its commands.
@@ -222,7 +222,9 @@ struct BranchMerger {
         let listed: Lineage = Lineage(views: ours.lineage, head: log.head)
         let shared: SharedHistory = SharedHistory(winner: memory(listed), loser: handed.memory)
         let history: Lineage = listed.filled(from: handed.history)
-        let base: (any StateMachine)? = shared.fork.flatMap { state(at: $0, or: handed) }
+        let base: (any StateMachine)? = shared.fork.flatMap {
+            state(at: $0, of: listed, or: handed)
+        }
         var fates: [MergedCommand] = []
         var planned: [(place: Int, command: LosingBranch.BranchCommand)] = []
         for former in branch.commands where !history.covers(former.position) {
@@ -296,11 +298,17 @@ struct BranchMerger {
         return MergeJob(record, planned: planned.map(\.place), planner: planner)
     }
 
-    /// Returns the state at the fork, if either side has kept it.
-    private func state(at fork: Position, or handed: HandedBranch) -> (any StateMachine)? {
+    /// Returns the state at the fork, if either side has kept it and it has all that the two share.
+    private func state(
+        at fork: Position,
+        of own: Lineage,
+        or handed: HandedBranch
+    ) -> (any StateMachine)? {
         guard fork != .zero else { return source.pristine }
-        return source.checkpoints.first { $0.applied == fork }?.machine
-            ?? (handed.branch.base?.position == fork ? handed.base : nil)
+        guard let checkpoint = source.checkpoints.first(where: { $0.applied == fork }) else {
+            return handed.branch.base?.position == fork ? handed.base : nil
+        }
+        return checkpoint.isBase(of: own, and: handed.history) ? checkpoint.machine : nil
     }
 
     /// What this side knew before the view that takes a branch in.

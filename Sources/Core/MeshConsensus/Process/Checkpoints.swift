@@ -1,5 +1,19 @@
 import MeshWire
 
+extension Replica {
+    /// Returns whether this state contains every entry that two later histories have in common.
+    ///
+    /// The state at their fork may not: each of them can since have taken in more of an earlier view, by
+    /// merging a branch that stayed in it. A merge from this state would count those entries as changes of both.
+    func isBase(of left: Lineage, and right: Lineage) -> Bool {
+        let past: Lineage = Lineage(views: lineage, head: applied.index)
+        return left.common(with: right).map(\.epoch).allSatisfy { epoch in
+            let last: UInt64 = min(left.until(epoch) ?? 0, right.until(epoch) ?? 0)
+            return past.covers(Position(epoch: epoch, index: last)) || past.mayHaveForgotten(epoch)
+        }
+    }
+}
+
 extension [Replica] {
     /// What the pages of the older checkpoints may take besides the present state, however small that is.
     private static var spareBytes: Int { 4 << 20 }
