@@ -115,6 +115,19 @@ import Testing
         #expect(requests.isIdle)
     }
 
+    @Test("an unanswered read is repeated at growing intervals")
+    func readBackoff() {
+        var context = Context.fixture(me: 2)
+        var requests = RequestTracker()
+        _ = requests.addRead(.linearizable, after: .zero, now: context.now)
+        let times = (0..<60).filter { _ in
+            requests.send(to: peer(1), &context)
+            context.pass(10)
+            return !context.takeSent().isEmpty
+        }
+        #expect(times == [0, 2, 6, 14, 30, 54])
+    }
+
     @Test("a read waits for the heartbeat after it, and is queued once")
     func reads() {
         var queue = ReadQueue()

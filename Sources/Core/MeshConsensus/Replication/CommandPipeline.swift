@@ -34,7 +34,7 @@ struct CommandPipeline: Sendable {
         guard isAdmitting(context) else { return .distantFuture }
         // A command in the log waits for its commit, not for a timer.
         guard requests.dueCommands(for: sequencer, context).isEmpty else { return nextTick }
-        return requests.readDeadline(after: Timeout.leaderReadRetry, context)
+        return requests.readDeadline(within: Timeout.leaderReadRetry, context)
     }
 
     // MARK: Roles
@@ -121,7 +121,8 @@ struct CommandPipeline: Sendable {
         for command in requests.dueCommands(for: sequencer, context) {
             order(command, floor: min(floor, command.sequence), of: nil, &context)
         }
-        for nonce in requests.takeDueReads(after: Timeout.leaderReadRetry, context) {
+        let retry: ClosedRange<Duration> = Timeout.leaderReadRetry...Timeout.leaderReadRetry
+        for nonce in requests.takeDueReads(retry: retry, context) {
             admitRead(nonce, of: nil, &context)
         }
     }

@@ -7,10 +7,9 @@ struct RequestTracker: Sendable {
         var command: Command
         /// When a final command stops waiting for the primary side.
         var refuseAt: Instant
-        var sentAt: Instant
+        var timer: RetryTimer
         /// Whether a leader may have logged it.
         var wasSent: Bool = false
-        var interval: Duration = .zero
         /// The leader's answer, which waits until this process has applied the command.
         var answer: Completion?
 
@@ -18,9 +17,6 @@ struct RequestTracker: Sendable {
         func isSendable(_ context: Context) -> Bool {
             !command.requiresPrimary || context.view?.primary == true
         }
-
-        /// `limit` is the current cap, which falls when a slow link recovers.
-        func retryAt(within limit: Duration) -> Instant { sentAt + min(interval, limit) }
     }
 
     private struct Read: Sendable {
@@ -28,7 +24,7 @@ struct RequestTracker: Sendable {
         let level: ReadLevel
         let after: Position
         var refuseAt: Instant
-        var sentAt: Instant
+        var timer: RetryTimer
         /// The position to wait for; `nil` until the leader has named it.
         var position: Position?
     }
@@ -84,7 +80,7 @@ struct RequestTracker: Sendable {
                 ticket: ticket,
                 command: command,
                 refuseAt: context.now + Timeout.primaryWait,
-                sentAt: context.now - Timeout.overdue
+                timer: RetryTimer(now: context.now)
             )
         )
         return ticket
@@ -119,13 +115,12 @@ struct RequestTracker: Sendable {
 
     /// Adds a read; in a full list, it replaces the oldest.
     mutating func addRead(_ level: ReadLevel, after: Position, now: Instant) -> Ticket {
-        let overdue: Instant = now - Timeout.overdue
         var read: Read = Read(
             ticket: takeTicket(),
             level: level,
             after: after,
             refuseAt: now + Timeout.primaryWait,
-            sentAt: overdue
+            timer: RetryTimer(now: now)
         )
         if level == .local { read.position = after }
         if reads.count >= ConsensusLimits.reads { reads.removeFirst() }
@@ -142,14 +137,13 @@ struct RequestTracker: Sendable {
 
     /// Makes all requests due, because there is a new leader or the view has become usable.
     mutating func restart(now: Instant) {
-        let overdue: Instant = now - Timeout.overdue
         for index in writes.indices {
-            writes[index].sentAt = overdue
-            writes[index].interval = .zero
+            writes[index].timer = RetryTimer(now: now)
             writes[index].answer = nil
         }
         for index in reads.indices where reads[index].level != .local {
-            (reads[index].sentAt, reads[index].position) = (overdue, nil)
+            reads[index].timer = RetryTimer(now: now)
+            reads[index].position = nil
         }
     }
 
@@ -180,7 +174,7 @@ struct RequestTracker: Sendable {
     func dueCommands(for sequencer: Sequencer, _ context: Context) -> [Command] {
         let (origin, now): (Origin, Instant) = (Origin(context.me), context.now)
         var due: [Command] = []
-        for index in window(context) where writes[index].sentAt < now {
+        for index in window(context) where writes[index].timer.sentAt < now {
             let key: CommandKey = CommandKey(
                 origin: origin,
                 sequence: writes[index].command.sequence
@@ -191,22 +185,27 @@ struct RequestTracker: Sendable {
     }
 
     /// Returns when a read that is not confirmed is repeated.
-    func readDeadline(after timeout: Duration, _ context: Context) -> Instant {
-        openReads(context).reduce(.distantFuture) { min($0, reads[$1].sentAt + timeout) }
+    func readDeadline(within limit: Duration, _ context: Context) -> Instant {
+        openReads(context).reduce(.distantFuture) {
+            min($0, reads[$1].timer.deadline(within: limit))
+        }
     }
 
     /// Returns the nonces of the reads that are due, and counts them as sent.
-    mutating func takeDueReads(after timeout: Duration, _ context: Context) -> [UInt64] {
-        let due: [Int] = openReads(context).filter { context.now - reads[$0].sentAt >= timeout }
-        for index in due { reads[index].sentAt = context.now }
+    mutating func takeDueReads(retry: ClosedRange<Duration>, _ context: Context) -> [UInt64] {
+        let due: [Int] = openReads(context).filter {
+            context.now >= reads[$0].timer.deadline(within: retry.upperBound)
+        }
+        for index in due { reads[index].timer.didSend(intervals: retry, now: context.now) }
         return due.map { reads[$0].ticket.value }
     }
 
     /// Returns when ``send(to:_:)`` has something to do.
     func deadline(for leader: ProcessID, _ context: Context) -> Instant {
         let retry: ClosedRange<Duration> = retry(leader, context)
-        return window(context).reduce(readDeadline(after: retry.lowerBound, context)) {
-            writes[$1].answer == nil ? min($0, writes[$1].retryAt(within: retry.upperBound)) : $0
+        return window(context).reduce(readDeadline(within: retry.upperBound, context)) {
+            writes[$1].answer == nil
+                ? min($0, writes[$1].timer.deadline(within: retry.upperBound)) : $0
         }
     }
 
@@ -217,16 +216,14 @@ struct RequestTracker: Sendable {
         )
         for index in window(context)
         where writes[index].answer == nil
-            && context.now >= writes[index].retryAt(within: retry.upperBound)
+            && context.now >= writes[index].timer.deadline(within: retry.upperBound)
         {
-            let doubled: Duration = max(retry.lowerBound, writes[index].interval * 2)
-            writes[index].sentAt = context.now
-            writes[index].interval = min(doubled, retry.upperBound)
+            writes[index].timer.didSend(intervals: retry, now: context.now)
             writes[index].wasSent = true
             let command: Command = writes[index].command
             context.send(.propose(floor: min(floor, command.sequence), command), to: leader)
         }
-        for nonce in takeDueReads(after: retry.lowerBound, context) {
+        for nonce in takeDueReads(retry: retry, context) {
             context.send(.readIndex(nonce: nonce), to: leader)
         }
     }
@@ -400,7 +397,7 @@ struct RequestTracker: Sendable {
         if let next = writes.firstIndex(where: { $0.isSendable(context) }), next >= index,
             isFailure || writes[next].command.sequence > sequence &+ 1
         {
-            writes[next].sentAt = context.now - Timeout.overdue
+            writes[next].timer.hurry(now: context.now)
         }
         // A view without disks may have inherited the command and committed it.
         let isStored: Bool =
