@@ -625,7 +625,7 @@ struct Coordinator: Sendable {
         }
         let promised: Epoch = context.log.promised
         // Beacons go only to non-members, so the promised view was formed without this process.
-        if joiner.recovery != nil, process.tag == promised.proposer, beacon.epoch >= promised {
+        if process.tag == promised.proposer, beacon.epoch >= promised {
             election.endWait(now: context.now)
         }
         // A view may have listed a learner that never installed it, and its leader may be the only contact.

@@ -24,6 +24,33 @@ import Testing
         #expect(election.awaitsInstall(context))
     }
 
+    @Test(
+        "a member stops waiting for a promised view when a beacon shows that it was left out",
+        arguments: [true, false]
+    )
+    func leftOut(hasBeacon: Bool) {
+        var context = Context.fixture(me: 3)
+        context.peers.update(2) { $0.timer.record(transportTimeout: .seconds(4)) }
+        var process = Coordinator(context)
+        let epoch = Epoch(counter: 5, proposer: 2)
+        let header = MessageHeader(
+            flags: 0,
+            sender: 2,
+            receiver: 3,
+            epoch: epoch,
+            roomTag: context.log.roomTag
+        )
+        let prepare = Message.prepare(.init(tags: [2, 3], proof: [context.log.epoch]))
+        for message in [prepare] + (hasBeacon ? [.beacon(.init(epoch: epoch))] : []) {
+            process.receive(message.encoded(header).raw, from: peer(2))
+        }
+        for _ in 0..<300 {
+            process.enter(process.context.now + .milliseconds(10))
+            process.tick()
+        }
+        #expect((process.context.statistics.attempts > 0) == hasBeacon)
+    }
+
     @Test("members campaign in rank order")
     func turns() {
         var (second, third) = (Context.fixture(me: 2), Context.fixture(me: 3))

@@ -42,6 +42,22 @@ import Testing
         #expect(Probing.watch(peer(1), vouching: .seconds(1), &context))
     }
 
+    @Test(
+        "a slow link delays a suspicion only while it is connected",
+        arguments: [true, false]
+    )
+    func slowLink(isConnected: Bool) {
+        var context = Context.fixture(me: 2)
+        context.peers.update(1) { $0.timer.record(transportTimeout: .seconds(4)) }
+        if !isConnected { context.peers.disconnect(peer(1), view: context.view) }
+        let verdicts = (0..<50).map { _ in
+            context.pass(100)
+            context.hear(3)
+            return Probing.watch(peer(1), vouching: .seconds(1), &context)
+        }
+        #expect(verdicts.last == !isConnected)
+    }
+
     @Test("a member whose slow link recovers during a silence is probed before it is suspected")
     func recoveredLink() {
         var context = Context.fixture(me: 1)

@@ -76,6 +76,8 @@ struct Link: Sendable {
     mutating func disconnect() {
         isReachable = false
         forgetDiskDelay()
+        // Without a helper either, no answer is on its way, however slow the link was.
+        if !path.hasHelper { timer = RoundTripTimer() }
     }
 
     /// Records a packet, and returns whether it disproves a recent eviction.
