@@ -50,6 +50,8 @@ struct Cluster {
     var loss = 0.0
     /// Loses the next datagram that has at least this many bytes.
     var losesNextDatagram: Int?
+    /// Refuses the next message for the reliable lane, and tells its sender.
+    var refusesNextLargeMessage = false
     var duplication = 0.0
     var delay: ClosedRange<Duration> = .microseconds(500)...(.milliseconds(4))
     /// Group of each node: messages pass inside a group only.
@@ -290,6 +292,9 @@ struct Cluster {
         var latency = random.duration(in: delay)
         if message.isLarge {
             largeCount += 1
+            if let transfer = message.transfer, exchange(&refusesNextLargeMessage, with: false) {
+                return nodes[from].consensus.didLose(transfer, to: message.to, now: now)
+            }
             // The reliable lane resends; half a round trip and a time-out for each loss.
             while random.happens(loss) { latency = latency + .milliseconds(30) }
         } else if message.bytes.count >= losesNextDatagram ?? .max {

@@ -24,6 +24,20 @@ import Testing
         }
     }
 
+    @Test("a merge starts over if a large branch could not be sent")
+    func refusedBranch() throws {
+        var cluster = try formed(seed: 1, 3)
+        cluster.groups = [0, 0, 1]
+        let split = cluster.run(within: .seconds(4)) { $0.isOneView([0, 1]) && $0.isOneView([2]) }
+        try #require(split != nil)
+        cluster.submit(2, size: 5_000)
+        cluster.run(for: .milliseconds(500))
+        cluster.refusesNextLargeMessage = true
+        cluster.groups = [0, 0, 0]
+        try #require(cluster.run(within: .seconds(3)) { !$0.refusesNextLargeMessage } != nil)
+        #expect(cluster.run(within: .seconds(3)) { $0.isOneView([0, 1, 2]) } != nil)
+    }
+
     @Test("a lost branch is repeated, however nearly it fills a datagram")
     func lostBranch() throws {
         var losses = 0

@@ -124,6 +124,11 @@ package struct Consensus<Machine: StateMachine>: ~Copyable, Sendable {
         at(now) { $0.disconnect(process) }
     }
 
+    /// Notes that a message to `process` will not arrive, so that nobody waits for one that is not retried.
+    package mutating func didLose(_ transfer: Transfer, to process: ProcessID, now: Instant) {
+        if transfer.isBranch { at(now) { $0.abortMerge(with: process) } }
+    }
+
     /// Takes a report that the port of `process` is closed, as a hint that it may have ended.
     package mutating func refused(by process: ProcessID, now: Instant) {
         at(now) { $0.recordRefusal(by: process) }

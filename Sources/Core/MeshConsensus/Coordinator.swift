@@ -114,8 +114,12 @@ struct Coordinator: Sendable {
     }
 
     mutating func disconnect(_ process: ProcessID) {
-        if merges.peer == process { merges.fail(&context) }
+        abortMerge(with: process)
         context.peers.disconnect(process, view: context.view)
+    }
+
+    mutating func abortMerge(with process: ProcessID) {
+        if merges.peer == process { merges.fail(&context) }
     }
 
     mutating func recordRefusal(by process: ProcessID) {

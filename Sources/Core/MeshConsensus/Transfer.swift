@@ -6,6 +6,7 @@ package struct Transfer: Hashable, Sendable {
         case append(after: UInt64, count: Int)
         case entries(after: Digest, count: Int)
         case command(Origin, sequence: UInt64)
+        case branch(nonce: UInt64)
         case other(hash: UInt64)
     }
 
@@ -14,6 +15,9 @@ package struct Transfer: Hashable, Sendable {
 
     /// Whether the response waits for a commit, and so comes well after the delivery.
     package var awaitsCommit: Bool { if case .command = payload { true } else { false } }
+
+    /// Whether it is the large branch of a merge, which is sent only once.
+    var isBranch: Bool { if case .branch = payload { true } else { false } }
 
     /// Returns `nil` for a small message that carries no commands, log entries or pages.
     init?(_ message: Message, encoded bytes: [UInt8], epoch: Epoch) {
@@ -26,9 +30,9 @@ package struct Transfer: Hashable, Sendable {
         case .propose(_, let command):
             payload = .command(command.origin, sequence: command.sequence)
         case .page: payload = .other(hash: SipHash.hash(bytes))
-        default:
-            guard bytes.count > Limits.controlBytes else { return nil }
-            payload = .other(hash: SipHash.hash(bytes))
+        case _ where bytes.count <= Limits.controlBytes: return nil
+        case .branch(let branch), .draft(let branch): payload = .branch(nonce: branch.nonce)
+        default: payload = .other(hash: SipHash.hash(bytes))
         }
     }
 }

@@ -23,10 +23,11 @@ struct ConsensusLane: Sendable {
     private var holds: [Transfer: Instant] = [:]
     private var burst: (bytes: Int, end: Instant) = (0, .zero)
 
-    mutating func send(_ message: OutgoingMessage, endpoint: inout Endpoint, now: Instant) {
+    /// Returns `false` if the channel has refused the message.
+    mutating func send(_ message: OutgoingMessage, endpoint: inout Endpoint, now: Instant) -> Bool {
         let peer: NodeID = message.to.nodeID
         if let transfer = message.transfer {
-            guard holds[transfer] ?? now <= now else { return }
+            guard holds[transfer] ?? now <= now else { return true }
             if now >= burst.end {
                 // order: filtering does not depend on it
                 holds = holds.filter { $0.value > now }
@@ -38,11 +39,13 @@ struct ConsensusLane: Sendable {
             }
         }
         endpoint.sendControl(machine: .consensus, message.bytes, to: peer)
+        return true
     }
 
-    mutating func finish(_ token: SendToken, _ outcome: SendOutcome, now: Instant) {
+    /// Takes the outcome of a message on the channel, and returns its transfer if it was not delivered.
+    mutating func finish(_ token: SendToken, _ outcome: SendOutcome, now: Instant) -> Transfer? {
         guard let (transfer, start, bytes, queued) = inFlight.removeValue(forKey: token) else {
-            return
+            return nil
         }
         queuedBytes -= bytes
         // Any longer delay was an outage or a pause, which says nothing about the link's rate.
@@ -50,6 +53,7 @@ struct ConsensusLane: Sendable {
         // The leader needs time of the same order to pass a command on to its followers.
         let isHeld: Bool = outcome == .delivered && transfer.awaitsCommit
         holds[transfer] = isHeld ? now + min(time * 4, Self.longestHold) : nil
+        return outcome == .delivered ? nil : transfer
     }
 
     private mutating func enqueue(
@@ -57,13 +61,12 @@ struct ConsensusLane: Sendable {
         _ transfer: Transfer,
         endpoint: inout Endpoint,
         now: Instant
-    ) {
+    ) -> Bool {
         let options: SendOptions = SendOptions(
             isOrdered: false,
             expires: now + .seconds(60),
             acknowledgesAtOnce: true
         )
-        // If the channel is full, a later retry gets through.
         guard
             let token = try? endpoint.send(
                 message.bytes,
@@ -72,9 +75,10 @@ struct ConsensusLane: Sendable {
                 options: options,
                 now: now
             )
-        else { return }
+        else { return false }
         queuedBytes += message.bytes.count
         inFlight[token] = (transfer, now, message.bytes.count, queuedBytes)
         holds[transfer] = now + .seconds(60)
+        return true
     }
 }

@@ -25,10 +25,14 @@ extension Engine {
 
     /// Sends a message, unless its recipient is gone, has been replaced or has missed a removal.
     private mutating func send(_ message: OutgoingMessage, now: Instant) {
-        guard let index = links.index(of: message.to.nodeID), links[index].process == message.to,
-            keeper?.isCurrent(message.to.nodeID) == true
-        else { return }
-        links[index].lane.send(message, endpoint: &endpoint, now: now)
+        if let index = links.index(of: message.to.nodeID), links[index].process == message.to,
+            keeper?.isCurrent(message.to.nodeID) == true,
+            links[index].lane.send(message, endpoint: &endpoint, now: now)
+        {
+            return
+        }
+        guard let transfer = message.transfer else { return }
+        runtime?.consensus.didLose(transfer, to: message.to, now: now)
     }
 
     private mutating func receive(_ event: ConsensusEvent, now: Instant) {

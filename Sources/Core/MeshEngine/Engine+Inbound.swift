@@ -119,8 +119,10 @@ extension Engine {
             }
             receive(message.bytes, machine: .consensus, from: peer, now: now)
         case .outcome(let token, let outcome) where token.channel == ConsensusLane.channel:
-            guard let index = links.index(of: peer) else { return }
-            links[index].lane.finish(token, outcome, now: now)
+            guard let index = links.index(of: peer),
+                let lost = links[index].lane.finish(token, outcome, now: now)
+            else { return }
+            runtime?.consensus.didLose(lost, to: links[index].process, now: now)
         case .received(let message) where message.channel == ContentLane.channel:
             guard links[peer] != nil, runtime != nil else { return }
             attachments.receive(message.bytes, from: peer, now: now)
