@@ -103,6 +103,28 @@ import Testing
         #expect(report.violation?.detail == nil)
     }
 
+    @Test("a publisher whose change of view waits for a distant member sends to everyone")
+    func distantMember() async throws {
+        try await Cluster.room(of: 3) { cluster in
+            var distant = LinkConditions()
+            // A link that slows down gradually causes no suspicion.
+            for delay in [10, 20, 40, 80, 160, 320, 640, 1280, 1500] {
+                distant.delay = .milliseconds(delay)
+                cluster.simulation.network.set(distant, between: 0, and: 2)
+                try await cluster.run(for: .seconds(5))
+            }
+            let publisher = try cluster.program(on: 0)
+            for _ in 0..<3 { try await Self.publish("early", with: publisher, in: cluster) }
+            cluster.isolate(1)
+            try await cluster.run(for: .seconds(2))
+            let inbox = try await Inbox(on: 1, of: cluster, ["channel": "c"])
+            cluster.isolate(nil)
+            try await Self.publish("late", with: publisher, in: cluster)
+            try await cluster.run(for: .seconds(10))
+            #expect(inbox.texts == ["late"])
+        }
+    }
+
     @Test("a subscriber on the publisher's node does not wait for members that are cut off")
     func pulledCable() async throws {
         try await Cluster.room(of: 3) { cluster in

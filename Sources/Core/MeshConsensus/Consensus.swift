@@ -229,6 +229,8 @@ package struct Consensus<Machine: StateMachine>: ~Copyable, Sendable {
     package var isPrimary: Bool { core.context.isPrimary }
     /// Whether the view is known to be installed by its commit quorum.
     package var isUsable: Bool { core.context.isUsable }
+    /// Whether the process is on its way to another view, and may already be out of the others'.
+    package var isChangingView: Bool { core.isChangingView }
     /// What checkers compare after every step, in one cheap look.
     package var marks: ConsensusMarks {
         ConsensusMarks(

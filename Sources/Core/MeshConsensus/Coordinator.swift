@@ -49,6 +49,11 @@ struct Coordinator: Sendable {
         return hasQuorum && context.log.isViewCommitted && !context.isLeaving
     }
 
+    /// Whether this process is forming another view, waits for its turn to, or has promised one.
+    var isChangingView: Bool {
+        election.isRunning || election.campaignAt != nil || !context.log.isActive
+    }
+
     /// `nil` unless a large state is on its way, without which this process cannot be with the others.
     var progress: CatchUpProgress? { joiner.progress ?? preview.progress(now: context.now) }
 

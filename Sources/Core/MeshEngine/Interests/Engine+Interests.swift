@@ -1,3 +1,4 @@
+import MeshConsensus
 import MeshMessaging
 package import MeshWire
 
@@ -9,6 +10,8 @@ extension Engine {
     /// Returns whether a process may read a channel; `false` only if it is certain that it does not.
     package func mayRead(_ channel: Interest, at process: ProcessID, now: Instant) -> Bool {
         hasStalled(now: now) || interests.peers.current(of: process)?.covers(channel) != false
+            // A distant member can delay the new view for longer than a subscriber waits for this node.
+            || runtime?.consensus.isChangingView == true
     }
 
     /// Returns whether ``InterestCommand/refresh(_:)`` would ask anybody.
