@@ -50,7 +50,7 @@ final class MachineService {
 
     func view() throws(HuddleError) -> LogView {
         guard !port.isStopping, let state = session.state else { throw ending }
-        // A side that has lost the room's state has begun the session anew, unlike the members with disks.
+        // After a restart without a disk, the session looks new here, although other members may have stored it.
         let isStored: Bool =
             state.lifetime == .stored || port.lacksStoredState && state.isStorable
         let lacksDisk: Bool =
