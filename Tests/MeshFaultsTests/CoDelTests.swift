@@ -29,7 +29,8 @@ import Testing
     @Test("a standing queue is drained, where tail drop lets it grow")
     func overload() throws {
         let worst = try ["aqm taildrop", "aqm codel"].map {
-            try offer(every: .microseconds(980), $0).suffix(5000).compactMap(\.delivery?.delay)
+            // With a key path here, Swift's runtime copies overlapping memory, which stops the sanitizer.
+            try offer(every: .microseconds(980), $0).suffix(5000).compactMap { $0.delivery?.delay }
                 .max() ?? .zero
         }
         #expect(worst[0] > .milliseconds(200) && worst[1] < .milliseconds(20), "\(worst)")
