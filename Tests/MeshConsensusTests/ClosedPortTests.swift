@@ -50,6 +50,32 @@ import Testing
         #expect(cluster.nodes[1].consensus.quorumGap?.voters == [cluster.nodes[0].process.voter])
     }
 
+    @Test(
+        "a process without a disk keeps its vote unless it is known to have ended",
+        arguments: [0, 2],
+        [true, false]
+    )
+    func thirdVote(lost: Int, hasEnded: Bool) throws {
+        var cluster = Cluster(seed: 1, count: 3)
+        cluster.form()
+        #expect(cluster.settle([0, 1, 2]) == true)
+        let rest = [0, 1, 2].filter { $0 != lost }
+        // The packets that follow disprove this report.
+        report(lost, to: rest, in: &cluster)
+        cluster.run(for: .seconds(1))
+        cluster.crash(lost)
+        cluster.run(for: .milliseconds(10))
+        if hasEnded { report(lost, to: rest, in: &cluster) }
+        cluster.run(for: .seconds(2))
+        let first = try #require(cluster.nodes[rest[0]].consensus.view?.voters.first)
+        let survivor = try #require(cluster.index(tag: first))
+        for index in rest where index != survivor { cluster.crash(index) }
+        cluster.run(for: .seconds(2))
+        #expect(cluster.isOneView([survivor]))
+        #expect(cluster.nodes[survivor].isPrimary == hasEnded)
+        #expect(cluster.failures.isEmpty)
+    }
+
     @Test("false reports cause no election", arguments: [2, 3, 5], UInt64(1)...3)
     func forged(count: Int, seed: UInt64) throws {
         var cluster = Cluster(seed: seed, count: count)

@@ -118,23 +118,37 @@ struct ReservationTests {
         #expect(last.reservations.ranks.map(\.voter) == (2...65).reversed().flatMap { votes($0) })
     }
 
-    @Test("only two durable members that are awake keep a third vote")
-    func thirdVote() throws {
-        let all = (1...4).map { member($0, isServer: false) }
-        var reservations = Reservations(ranks: [.init(voter: votes(4)[0], joined: position(4))])
-        reservations.keepsThirdVote = true
+    @Test("only two voters that are awake keep a third vote", arguments: [true, false])
+    func thirdVote(isDurable: Bool) throws {
+        let all = (1...4).map { (node: UInt8) -> Member in
+            let durable = member(node, isServer: false)
+            let process = ProcessID(
+                nodeID: durable.process.nodeID,
+                incarnation: 1,
+                tag: UInt64(node)
+            )
+            return isDurable
+                ? durable : Member(process: process, ability: 128, joined: durable.joined)
+        }
+        let ranked = Reservations(ranks: [.init(voter: votes(5)[0], joined: position(5))])
+        var reservations = ranked
+        reservations.keepThirdVote(beside: Array(all.prefix(2)), lostProcess: all[3].process.tag)
         let valid = view(Array(all.prefix(2)), reservations)
         #expect(try decoded(valid) == valid)
-        #expect(valid.absentVoters == votes(4) && valid.commitQuorum == 2)
+        #expect(valid.absentVoters == (isDurable ? votes(5) : [all[3].process.tag]))
+        #expect(valid.commitQuorum == 2)
 
         var sleeper = all[1]
         sleeper.ability -= 1
         for members in [[all[0]], Array(all.prefix(3)), [all[0], sleeper]] {
-            #expect(!reservations.needsThirdVote(beside: members))
+            var other = ranked
+            other.keepThirdVote(beside: members, lostProcess: all[3].process.tag)
+            #expect(other.thirdVote == nil)
             #expect(throws: WireError.self) { try decoded(view(members, reservations)) }
         }
+        // The vote belongs to no absent member.
         reservations.ranks = []
-        #expect(throws: WireError.self) { try decoded(view(valid.members, reservations)) }
+        #expect(throws: WireError.self) { try decoded(view([all[0], all[3]], reservations)) }
     }
 
     @Test("a view's servers are read back, unless its members could not commit")

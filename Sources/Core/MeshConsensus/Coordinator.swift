@@ -212,7 +212,7 @@ struct Coordinator: Sendable {
         let isLowered: Bool = view.member(tag: context.me.tag)?.ability == context.ability
         guard !isLowered else { return !context.log.isViewCommitted }
         return view.voters[0] == context.me.voter
-            || view.reservations.keepsThirdVote && view.isVoter(context.me)
+            || view.reservations.thirdVote != nil && view.isVoter(context.me)
     }
 
     private mutating func proposeAdoption(until end: Instant) {

@@ -1,6 +1,6 @@
 import MeshWire
 
-/// The votes and ranks that a view keeps for durable members that are not in it.
+/// The votes and ranks that a view keeps for members that are not in it.
 package struct Reservations: Hashable, Sendable {
     /// The place in rank order to which a member returns.
     package struct Rank: Hashable, Sendable {
@@ -10,25 +10,30 @@ package struct Reservations: Hashable, Sendable {
 
     /// The servers that count in quorums although they are absent; `nil` unless only servers vote.
     package var absentServers: [UInt64]?
-    /// The most recently lost members first.
+    /// Those of durable members, the most recently lost first.
     package var ranks: [Rank] = []
-    /// Whether the first of ``ranks`` counts in quorums, beside the two durable members that are present.
-    package var keepsThirdVote: Bool = false
+    /// The absent voter that counts in quorums beside the two that are present.
+    package private(set) var thirdVote: UInt64?
 
     package static let none: Reservations = Reservations()
 
     /// The voters that count in quorums although they are absent.
-    var absentVoters: [UInt64] { absentServers ?? (keepsThirdVote ? [ranks[0].voter] : []) }
+    var absentVoters: [UInt64] { absentServers ?? thirdVote.map { [$0] } ?? [] }
 
-    /// Returns whether a primary view of these members keeps the vote of an absent one.
+    /// Keeps the vote of an absent member if a primary view of these members has two voters.
     ///
-    /// Of two voters, the first in rank wins the tie, and would go on with a single disk if the other
+    /// Of two voters, the first in rank wins the tie, and would go on with a single copy if the other
     /// failed. So the configuration stops shrinking at three, as in Jajodia and Mutchler's hybrid voting.
     /// Only a member that leaves or is about to sleep lets the other one go on alone.
-    func needsThirdVote(beside members: [Member]) -> Bool {
-        let voters: [Member] = members.filter(\.process.isDurable)
-        return absentServers == nil && !ranks.isEmpty && voters.count == 2
-            && !voters.contains(where: \.isAsleep)
+    ///
+    /// Durable voters keep the vote of the first of ``ranks``, and others that of `lostProcess`.
+    mutating func keepThirdVote(beside members: [Member], lostProcess: UInt64?) {
+        let durable: [Member] = members.filter(\.process.isDurable)
+        let voters: [Member] = durable.isEmpty ? members : durable
+        guard absentServers == nil, voters.count == 2, !voters.contains(where: \.isAsleep) else {
+            return
+        }
+        thirdVote = durable.isEmpty ? lostProcess : ranks.first?.voter
     }
 }
 

@@ -1,10 +1,11 @@
 import MeshWire
 
 // A view, little-endian: epoch 16 · start epoch and index 24 · startHash 32 · flags u8 (1 primary,
-// 2 forced, 4 servers, 8 ranks, 16 rules) · members: count, then process 48, ability u8, joined 24 each ·
-// departed: count, processes · parents: count, epochs · required: count, then epoch 16, flags u8
-// (1 committed, 2 forced, 4 durable, 8 servers), tags each · with flag 4, absent servers: count,
-// voters · with flag 8, ranks: count, then voter u64, joined 24 each · with flag 16, the rules' version u8.
+// 2 forced, 4 servers, 8 ranks, 16 rules, 32 third vote) · members: count, then process 48, ability u8,
+// joined 24 each · departed: count, processes · parents: count, epochs · required: count, then epoch 16,
+// flags u8 (1 committed, 2 forced, 4 durable, 8 servers), tags each · with flag 4, absent servers: count,
+// voters · with flag 8, ranks: count, then voter u64, joined 24 each · with flag 32 and no durable member,
+// the third voter u64 · with flag 16, the rules' version u8.
 // A process: NodeID 32 · incarnation u64 · tag u64.
 
 extension ProcessID: WireValue {
@@ -59,12 +60,13 @@ extension Reservations.Rank: WireValue {
 extension Reservations {
     /// The flags of a view that say which parts follow, and whether a third vote is kept.
     fileprivate var flags: UInt8 {
-        (absentServers == nil ? 0 : 4) | (ranks.isEmpty ? 0 : 8) | (keepsThirdVote ? 32 : 0)
+        (absentServers == nil ? 0 : 4) | (ranks.isEmpty ? 0 : 8) | (thirdVote == nil ? 0 : 32)
     }
 
-    fileprivate func encode(into writer: inout ByteWriter) {
+    fileprivate func encode(into writer: inout ByteWriter, isDurable: Bool) {
         if let absentServers { writer.put(absentServers) }
         if !ranks.isEmpty { writer.put(ranks) }
+        if let thirdVote, !isDurable { writer.put(thirdVote) }
     }
 
     /// Throws unless the voters among `members` can commit without the absent ones.
@@ -83,10 +85,12 @@ extension Reservations {
             ranks = try reader.take(atMost: Limits.members)
             guard !ranks.isEmpty else { throw .invalid(at: reader.offset) }
         }
-        keepsThirdVote = flags & 32 != 0
-        guard !keepsThirdVote || flags & 1 != 0 && needsThirdVote(beside: members) else {
-            throw .invalid(at: reader.offset)
-        }
+        guard flags & 32 != 0 else { return }
+        var lost: UInt64?
+        if !members.contains(where: \.process.isDurable) { lost = try reader.take() as UInt64 }
+        keepThirdVote(beside: members, lostProcess: lost)
+        guard flags & 1 != 0, thirdVote != nil, !members.contains(where: { $0.process.tag == lost })
+        else { throw .invalid(at: reader.offset) }
     }
 }
 
@@ -96,7 +100,7 @@ extension View: WireValue {
         let flags: UInt8 =
             (primary ? 1 : 0) | (forced ? 2 : 0) | reservations.flags | (hasRules ? 16 : 0)
         writer.put(epoch, start, startHash, flags, members, departed, parents, required)
-        reservations.encode(into: &writer)
+        reservations.encode(into: &writer, isDurable: isDurable)
         if hasRules { writer.put(rules) }
     }
 

@@ -19,8 +19,8 @@ package struct Member: Hashable, Sendable {
     }
 
     package var isServer: Bool { ability == Self.serverAbility && process.isDurable }
-    /// Whether a durable member has lowered its ability, because it is about to sleep.
-    var isAsleep: Bool { ability == Self.durableAbility - 1 }
+    /// Whether the member has lowered its ability, because it is about to sleep.
+    var isAsleep: Bool { ability == Self.ability(of: process, isServer: false) - 1 }
 
     /// A member that joined at `joined`.
     package init(process: ProcessID, ability: UInt8, joined: Position) {

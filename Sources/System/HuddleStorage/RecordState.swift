@@ -6,7 +6,7 @@ import MeshWire
 /// The `state` field of a room's record.
 ///
 /// ```
-/// genesis policy · 5 · format u8 (17) · hasPolicy u8 (· policy) · hasDurableVoters u8 ·
+/// genesis policy · 5 · format u8 (18) · hasPolicy u8 (· policy) · hasDurableVoters u8 ·
 /// [2 · roster | 3 · roster, if the node has a database | FF · removals, if it was removed or has left]
 /// ```
 /// Format 1 ends after the policy, or is empty. Formats 2 to 10 lack the 5 and their number, and format 11 may
@@ -16,7 +16,7 @@ struct RecordState {
     /// The format of the record and of the room's database.
     ///
     /// A version refuses any later one, whose database it would take for damaged.
-    private static let format: UInt8 = 17
+    private static let format: UInt8 = 18
 
     var genesisPolicy: MeshConsensus.PartitionPolicy = .available
     /// `nil` if nobody has chosen one.

@@ -130,7 +130,10 @@ struct Proposal: Sendable {
         var reservations: Reservations = .none
         if isPrimary, servers.hasServers { reservations.absentServers = servers.absent }
         reservations.ranks = seniority.reserved(without: ranked, retired: context.retired)
-        reservations.keepsThirdVote = isPrimary && reservations.needsThirdVote(beside: ranked)
+        if isPrimary {
+            let lost: UInt64? = lostProcess(of: required, context)
+            reservations.keepThirdVote(beside: ranked, lostProcess: lost)
+        }
         let view: View = View(
             epoch: epoch,
             members: ranked,
@@ -165,6 +168,17 @@ struct Proposal: Sendable {
             former: former,
             retired: context.retired + resigned.map(\.voter)
         )
+    }
+
+    /// Returns the tag of a former voter without a disk that is out of reach, but may still be running.
+    ///
+    /// A process that has ended never votes again, so its vote could only make the others wait forever.
+    private func lostProcess(of required: [PrimaryConfiguration], _ context: Context) -> UInt64? {
+        let accounted: [UInt64] = (asked + departed).map(\.tag)
+        return required.reversed().filter { !$0.isDurable }.flatMap(\.tags).first { tag in
+            !accounted.contains(tag) && !context.log.replica.isBuried(tag)
+                && context.peers[tag]?.isPortClosed != true
+        }
     }
 
     private func rankedMembers(joining start: Position) -> [Member] {

@@ -20,6 +20,8 @@ struct Link: Sendable {
     /// Whether the process last said that its disk may have lost something.
     var isStale: Bool = false
     var isShaky: Bool = false
+    /// Whether the process's host has reported a closed port since the last packet.
+    var isPortClosed: Bool = false
     /// The first entry that was last served to the process, how often in a row, and when.
     private var served: (index: UInt64, repeats: Int, time: Instant)
 
@@ -84,6 +86,7 @@ struct Link: Sendable {
     mutating func recordPacket(isDirect: Bool, now: Instant) -> Bool {
         lastPacket = now
         lastHeard = now
+        isPortClosed = false
         if isDirect { path.didHearDirectly(now: now) }
         return detector.recordPacket(now: now)
     }

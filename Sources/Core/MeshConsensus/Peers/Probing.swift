@@ -20,8 +20,9 @@ enum Probing {
         delegate(Message.Probe(nonce: nonce, target: process.tag), &context)
     }
 
-    /// Probes the leader at once if its host has reported a closed port; the report alone proves nothing.
+    /// Notes a host's report of a closed port, and probes a leader at once; the report alone proves nothing.
     static func receiveRefusal(by process: ProcessID, _ context: inout Context) {
+        context.peers.update(process.tag) { $0.isPortClosed = true }
         guard process == context.view?.leader, context.log.isMember,
             context.peers[process.tag]?.path.hasHelper == false
         else { return }
