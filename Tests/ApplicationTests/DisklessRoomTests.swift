@@ -60,6 +60,28 @@ struct DisklessRoomTests {
         #expect(try await sellsSeat(on: 0, stage))
     }
 
+    @Test("a room that has lost its votes names all members that it needs")
+    func missingMembers() async throws {
+        let stage = try await Stage(5)
+        for index in [4, 3] { try await stage.members[index].stop() }
+        for index in [0, 1] { await stage.members[index].kill() }
+        await stage.advance(3)
+        for index in [0, 1] { try await stage.restart(index) }
+        for (index, wait) in [(3, "waits for the members "), (4, "waits for the member ")] {
+            await stage.advance(10)
+            let problem = try await stage.run(2) { session -> String in
+                do { return "\(try await session.values.set("seat", to: [2]))" } catch {
+                    return "\(error)"
+                }
+            }
+            #expect(problem.contains(wait), "\(problem)")
+            #expect(!problem.contains("m0") && !problem.contains("m1"), "\(problem)")
+            try await stage.restart(index)
+        }
+        await stage.advance(10)
+        #expect(try await sellsSeat(on: 2, stage))
+    }
+
     @Test("the founder of a room of two outlasts any number of guests that crash")
     func changingGuests() async throws {
         let stage = try await Stage(1)

@@ -84,6 +84,7 @@ struct LaptopTests {
         try room[1].shell("huddle values set topic tea")
         kill(try room[0].processID, SIGKILL)
         try room[1].eventually("huddle status | grep 'writes wait'")
+        try room[1].eventually("huddle status | grep 'the member ada; .* the room has no disks'")
         try room[0].shell("huddle up --detach --loopback --ephemeral")
         try room[1].eventually("huddle values set topic milk --expect tea")
         #expect(try room[0].shell("huddle values get topic") == "milk\n")

@@ -33,6 +33,8 @@ package struct MissingQuorum: Sendable {
     package let nodes: [NodeID]
     package let count: Int
     package let areServers: Bool
+    /// Whether the voters have no disks, so that a restart loses their votes and their state.
+    package let areDiskless: Bool
 }
 
 /// One pair in figures.
@@ -140,13 +142,17 @@ extension Engine {
 
     /// `nil` if this side is primary, or hears enough voters to become that.
     package var missingQuorum: MissingQuorum? {
-        runtime?.consensus.quorumGap.map {
-            MissingQuorum(
-                nodes: nodes(voting: $0.voters),
-                count: $0.count,
-                areServers: $0.areServers
-            )
-        }
+        guard let runtime, let gap = runtime.consensus.quorumGap else { return nil }
+        let voters: [NodeID] = nodes(voting: gap.voters)
+        // When too many votes have ended with their processes, only the return of all members helps.
+        let absent: [NodeID] =
+            voters.count < gap.count ? runtime.membersMissingForRevival(in: roster) ?? [] : []
+        return MissingQuorum(
+            nodes: absent.isEmpty ? voters : absent,
+            count: absent.isEmpty ? gap.count : absent.count,
+            areServers: gap.areServers,
+            areDiskless: runtime.isDiskless
+        )
     }
 
     /// Returns the nodes behind these votes, as far as they are known.

@@ -24,11 +24,16 @@ extension Status.Room {
             )
         }
         let isOne: Bool = waitsFor.count == 1 && waitsFor.members.count == 1
+        let fix: String =
+            isOne
+            ? "start or reconnect that machine, or run 'huddle adopt' if it is gone for good"
+            : "start or reconnect those machines, or run 'huddle adopt' if they are gone for good"
+        let caveat: String =
+            "; the room has no disks, so a node that restarts has lost its vote and any writes that "
+            + "only it had"
         return (
             "\(problem): it waits for \(waitsFor.text ?? "more voters")",
-            isOne
-                ? "start or reconnect that machine, or run 'huddle adopt' if it is gone for good"
-                : "start or reconnect those machines, or run 'huddle adopt' if they are gone for good"
+            waitsFor.areDiskless == true ? fix + caveat : fix
         )
     }
 }

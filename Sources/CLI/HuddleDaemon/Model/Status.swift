@@ -92,6 +92,8 @@ package struct Status: Codable, Sendable {
         package let count: Int
         package let members: [MemberKey]
         package let areServers: Bool
+        /// Present if the room has no disks.
+        package var areDiskless: Bool?
         /// The same in words; a node of version 1 has none.
         package var text: String?
     }

@@ -148,6 +148,7 @@ struct StatusService: Sendable {
                 count: missing.count,
                 members: voters,
                 areServers: missing.areServers,
+                areDiskless: missing.areDiskless ? true : nil,
                 text: missing.describe(names: voters.map(\.name))
             )
         }

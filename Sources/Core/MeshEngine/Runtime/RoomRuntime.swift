@@ -161,20 +161,27 @@ final class RoomRuntime {
     /// With all members in the view, no other side can be primary, and no better log exists.
     func revive(with roster: Roster?, now: Instant) {
         guard consensus.role == .leader, consensus.isCutOff, let view = consensus.view,
-            view.epoch != revivedView, let roster, !roster.isOpen || !knowsAddresses,
-            !consensus.required.contains(where: \.isDurable)
+            view.epoch != revivedView, membersMissingForRevival(in: roster)?.isEmpty == true
         else { return }
+        revivedView = view.epoch
+        consensus.adoptPrimary(now: now)
+    }
+
+    /// Whether no member that has voted lately has a disk.
+    var isDiskless: Bool { !consensus.required.contains(where: \.isDurable) }
+
+    /// Returns the members that ``revive(with:now:)`` waits for, or `nil` if it would never act.
+    func membersMissingForRevival(in roster: Roster?) -> [NodeID]? {
+        guard let view = consensus.view, let roster, !roster.isOpen || !knowsAddresses, isDiskless,
+            view.members.contains(where: { $0.process.kind != .temporary })
+        else { return nil }
         let present: Set<NodeID> = Set(view.members.map(\.process.nodeID))
         let expected: [NodeID] = roster.permanentMembers.filter(roster.members.contains)
         // A temporary member that is only away may still hold a vote.
         let guests: [ProcessID] = consensus.machine.members.map(\.process).filter {
             $0.kind == .temporary
         }
-        guard (expected + guests.map(\.nodeID)).allSatisfy(present.contains),
-            view.members.contains(where: { $0.process.kind != .temporary })
-        else { return }
-        revivedView = view.epoch
-        consensus.adoptPrimary(now: now)
+        return Set(expected + guests.map(\.nodeID)).subtracting(present).sorted()
     }
 
     /// Returns whether the other voters are too few to form a view without a node's consent.
