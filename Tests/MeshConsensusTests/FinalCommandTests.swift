@@ -64,6 +64,35 @@ import Testing
         #expect(cluster.failures == [])
     }
 
+    @Test(
+        "a delayed copy of one that was given up does not follow a later one",
+        arguments: [false, true]
+    )
+    func delayedCopy(inLaterView: Bool) throws {
+        var cluster = try formed(seed: 74, 4)
+        cluster.run(for: .milliseconds(300))
+        cluster.groups[2] = 1
+        cluster.keepsMessages = true
+        cluster.submit(2, requiresPrimary: true)
+        cluster.run(for: .milliseconds(100))
+        cluster.keepsMessages = false
+        let delayed = cluster.messages.filter { $0.from == 2 && $0.to == 0 }.map(\.bytes)
+        cluster.run(for: .milliseconds(2800))
+        cluster.submit(2, requiresPrimary: true)
+        cluster.run(for: .milliseconds(200))
+        try #require(cluster.refusals == [.inDoubt])
+
+        cluster.groups[2] = 0
+        cluster.run(for: .seconds(3))
+        try #require(cluster.acknowledged.map(\.sequence) == [2])
+        if inLaterView { cluster.leave(3) }
+        cluster.run(for: .seconds(1))
+        for bytes in delayed { cluster.inject(bytes, from: 2, to: 0) }
+        cluster.run(for: .seconds(1))
+        #expect(count(cluster, on: 0) == 1)
+        #expect(cluster.failures == [])
+    }
+
     @Test("of two members, the one that stays awake stays primary", arguments: [0, 1])
     func sleep(sleeper: Int) throws {
         var cluster = Cluster(seed: 73, count: 0)

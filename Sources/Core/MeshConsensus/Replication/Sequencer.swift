@@ -42,6 +42,8 @@ struct Sequencer: Sendable {
     private var sequenced: [CommandKey: (index: UInt64, floor: UInt64)] = [:]
     /// The commands that overtook an earlier one of their origin.
     private var held: [CommandKey: Command] = [:]
+    /// The highest sequence number of each origin's final commands that this leader has logged.
+    private var newestFinal: [Origin: UInt64] = [:]
     /// The buckets for the types of commands that have a rate limit of their own.
     private var paced: [PaceKey: TokenBucket] = [:]
     private var budget: CommandBudget = CommandBudget()
@@ -87,6 +89,7 @@ struct Sequencer: Sendable {
         }
         if let index = sequenced[key]?.index { return owe(command, to: process, at: index) }
         guard isAdmitting else { return .pending }
+        guard !isAbandoned(command, context) else { return .refused(.expired) }
         if let status = refusal(of: command, context) { return .refused(status) }
         guard key.sequence >= floor, key.sequence - floor <= ConsensusLimits.pending else {
             return .pending
@@ -171,6 +174,7 @@ struct Sequencer: Sendable {
         budget.charge(command, now: now)
         let position: Position = context.log.sequence(.command(command))
         sequenced[CommandKey(command)] = (position.index, floor)
+        if command.requiresPrimary { newestFinal[command.origin] = command.sequence }
         assert(sequenced.count <= ConsensusLimits.uncommitted)
         guard let process, command.isAnsweredWhenSequenced else {
             owe(command, to: process, at: position.index)
@@ -189,6 +193,19 @@ struct Sequencer: Sendable {
     private func refusal(of command: Command, _ context: Context) -> Message.Reply.Status? {
         if command.level == .durable, context.view?.isDurable == false { return .noStore }
         return sequenced.count < ConsensusLimits.uncommitted ? nil : .busy
+    }
+
+    /// Returns whether the log has a later final command of the same origin than this final one.
+    ///
+    /// Final commands never overtake each other, so the origin has given this one up. A delayed copy
+    /// of it must not undo the later one.
+    private func isAbandoned(_ command: Command, _ context: Context) -> Bool {
+        guard command.requiresPrimary else { return false }
+        let newest: UInt64? =
+            newestFinal[command.origin]
+            ?? context.log.replica.origins.record(of: command.origin)?.outcomes
+            .last(where: \.requiresPrimary)?.sequence
+        return newest ?? 0 > command.sequence
     }
 
     private func isKnown(_ key: CommandKey, _ context: Context) -> Bool {
