@@ -90,6 +90,21 @@ struct LaptopTests {
         #expect(try room[0].shell("huddle values get topic") == "milk\n")
     }
 
+    @Test("members without disks that restart remember that the room has one")
+    func restartedWithoutDisks() throws {
+        let room = try Household(["ada", "bob", "cy"], options: ["--ephemeral"])
+        try room[0].shell("huddle down; huddle up --detach --loopback")
+        try room[0].eventually("huddle values set topic tea")
+        for index in [1, 2] {
+            try room[index].eventually("huddle values get topic | grep tea")
+            try room[index].shell("huddle down")
+        }
+        try room[0].shell("huddle down")
+        for index in [1, 2] { try room[index].shell("huddle up --detach --loopback --ephemeral") }
+        let advice = "it waits for the member ada; .* gone for good$"
+        try room[1].eventually("huddle status | grep '\(advice)'")
+    }
+
     @Test("a side that is cut off soon after a join says whom it waits for, and goes on talking")
     func cutOff() throws {
         let room = try Household(["ada", "bob"])

@@ -151,7 +151,7 @@ extension Engine {
             nodes: absent.isEmpty ? voters : absent,
             count: absent.isEmpty ? gap.count : absent.count,
             areServers: gap.areServers,
-            areDiskless: runtime.isDiskless
+            areDiskless: runtime.isDiskless && !runtime.lacksStoredState
         )
     }
 
