@@ -82,6 +82,84 @@ struct DisklessRoomTests {
         #expect(try await sellsSeat(on: 2, stage))
     }
 
+    private func expectAdoption(on index: Int, _ stage: Stage) async throws {
+        let problem = try await stage.run(index) { session -> String in
+            do { return "\(try await session.values.set("seat", to: [9], if: .absent))" } catch {
+                return "\(error)"
+            }
+        }
+        #expect(problem.contains("acknowledged writes were lost in the restart of"), "\(problem)")
+        try await stage.run(index) { _ in try await Room.current().adoptPrimary() }
+        await stage.advance(3)
+        #expect(try await sellsSeat(on: index, stage))
+    }
+
+    @Test(
+        "a write that has ended with its only holder is not sold again without an adoption",
+        arguments: [2, 3],
+        [true, false]
+    )
+    func soleHolder(count: Int, losesPower: Bool) async throws {
+        let stage = try await Stage(count)
+        if count == 3 { try await stage.members[2].stop() }
+        await stage.isolate(1)
+        let seller = stage.members[0]
+        // The crash follows the answer at once.
+        try await stage.run(0) { session in
+            try await session.values.set("seat", to: [0], if: .absent)
+            await losesPower ? seller.cutPower() : seller.kill()
+        }
+        stage.simulation.network.heal()
+        for index in 0..<count where index != 1 { try await stage.restart(index) }
+        await stage.advance(10)
+        // Another restart must not make it forget the loss.
+        try await stage.restart(0)
+        await stage.advance(10)
+        try await expectAdoption(on: 1, stage)
+
+        // The adoption has settled that loss, so the next restart needs none.
+        try await stage.restart(0)
+        await stage.advance(10)
+        #expect(try await buyer(on: 0, stage) == [1])
+    }
+
+    @Test("the same holds when both holders end", arguments: [0.0, 2.0])
+    func bothHolders(secondsAfterCut: Double) async throws {
+        let stage = try await Stage(3)
+        try await stage.run(0) { try await $0.values.set("earlier", to: [1]) }
+        await stage.isolate(2, waiting: secondsAfterCut)
+        #expect(try await sellsSeat(on: 0, stage))
+        await stage.advance(2)
+        for index in [0, 1] { await stage.members[index].kill() }
+        stage.simulation.network.heal()
+        for index in [0, 1] { try await stage.restart(index) }
+        await stage.advance(10)
+        try await expectAdoption(on: 2, stage)
+    }
+
+    @Test("a member that wrote nothing while it was alone restarts without an adoption")
+    func nothingLost() async throws {
+        let stage = try await Stage(2)
+        #expect(try await sellsSeat(on: 0, stage))
+        await stage.isolate(1)
+        try await stage.restart(0)
+        await stage.advance(5)
+        stage.simulation.network.heal()
+        await stage.advance(10)
+        #expect(try await buyer(on: 0, stage) == [0])
+    }
+
+    @Test("a room whose members have all restarted begins anew", arguments: [1, 3])
+    func allRestart(count: Int) async throws {
+        let stage = try await Stage(count)
+        for _ in 0..<2 {
+            #expect(try await sellsSeat(on: 0, stage))
+            try await stage.cutPowerAndRestartAll()
+            await stage.advance(5)
+        }
+        #expect(try await buyer(on: 0, stage) == nil)
+    }
+
     @Test("the founder of a room of two outlasts any number of guests that crash")
     func changingGuests() async throws {
         let stage = try await Stage(1)

@@ -90,6 +90,23 @@ struct LaptopTests {
         #expect(try room[0].shell("huddle values get topic") == "milk\n")
     }
 
+    @Test("it waits for an adoption if the restart has lost an acknowledged write")
+    func lostWithoutDisks() throws {
+        let room = try Household(["ada", "bob"], options: ["--ephemeral"])
+        try room[1].shell("huddle fault set --partition ada")
+        try room[0].eventually("huddle status | grep 'bob .* away'")
+        try room[0].shell(
+            "huddle values set seat ada --if-absent && kill -9 \(try room[0].processID)"
+        )
+        try room[1].shell("huddle fault clear")
+        try room[0].eventually("huddle up --detach --loopback --ephemeral")
+        let loss = "acknowledged writes were lost in the restart of ada"
+        try room[1].eventually("huddle status | grep \"\(loss); run 'huddle adopt'\"")
+        let refused = try room[1].run("values", "set", "seat", "bob", "--if-absent")
+        #expect(refused.code != 0 && refused.errors.contains(loss), "\(refused.errors)")
+        try room[1].shell("huddle adopt && huddle values set seat bob --if-absent")
+    }
+
     @Test("members without disks that restart remember that the room has one")
     func restartedWithoutDisks() throws {
         let room = try Household(["ada", "bob", "cy"], options: ["--ephemeral"])

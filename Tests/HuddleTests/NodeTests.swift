@@ -83,10 +83,33 @@ struct NodeTests {
         var durable = RecordState()
         durable.hasDurableVoters = true
         #expect(try RecordState(decoding: durable.encoded).hasDurableVoters)
+        var witness = RecordState()
+        witness.witnessedWrite = Position(epoch: Epoch(counter: 3, proposer: 7), index: 9)
+        #expect(try RecordState(decoding: witness.encoded).witnessedWrite == witness.witnessedWrite)
+        #expect(try RecordState(decoding: [0, 5, 18, 0, 1]).witnessedWrite == .zero)
         #expect(try !RecordState(decoding: [0, 5, 16, 0]).hasDurableVoters)
         for wrong in [[9], [1, 0], [0, 0], [0, 3]] as [[UInt8]] {
             #expect(throws: WireError.self, "\(wrong)") { try RecordState(decoding: wrong) }
         }
+    }
+
+    @Test("a node without a database has a final write on record before it answers")
+    func writeIsOnRecord() async throws {
+        let stage = try Stage()
+        defer { stage.remove() }
+        let node = try await stage.start("anna")
+        let session = try await node.createRoom(named: "hall").standingSession("seats")
+        // The join begins a view that has had no final write yet.
+        let guest = try await stage.start("ben")
+        let hall = try #require(await node.room)
+        _ = try await guest.join(hall)
+        let before = await node.read { $0.rooms.storage.record?.witnessedWrite }
+        await node.read { $0.rooms.storage.enqueue { Thread.sleep(forTimeInterval: 0.2) } }
+        try await session.values.set("seat", to: [1])
+        let after = try await node.read { try $0.rooms.record()?.witnessedWrite }
+        #expect(after ?? .zero > before ?? .zero)
+        await guest.stop()
+        await node.stop()
     }
 
     @Test("a guest joins by code, both talk on both lanes, and the guest leaves")

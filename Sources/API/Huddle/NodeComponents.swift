@@ -18,6 +18,7 @@ package final class NodeComponents {
 
     private let port: DriverPort
     private let log: EventLog?
+    private let answers: AnswerGate
     /// Reports the end of a write from the disk's thread.
     private let didStore: @Sendable ((id: UInt64, outcome: StorageWrite.Outcome)) -> Void
 
@@ -25,6 +26,7 @@ package final class NodeComponents {
         self.port = port
         self.rooms = rooms
         invites = InviteKeeper(port: port, storage: rooms.storage)
+        answers = AnswerGate(port: port, storage: rooms.storage)
         network = NetworkInspector(port)
         browser = LobbyBrowser(port: port)
         profiles = ProfileCache(own: configuration.profile, port: port)
@@ -87,7 +89,11 @@ package final class NodeComponents {
             stay.updateHolders(of: content, count: count)
         case .attachment(let event): contents.handle(event)
         case .roomPhase(let phase): membership.didReach(phase)
-        case .roomRecord(let record): membership.save(record)
+        case .roomRecord(let record):
+            let former: Position = rooms.storage.record?.witnessedWrite ?? .zero
+            membership.save(record)
+            if record.witnessedWrite > former { answers.closeUntilSaved() }
+        case .completed(let request, _): answers.answer(request, with: event)
         case .store(let write):
             rooms.storage.write(write) { [didStore] in didStore((write.id, $0)) }
         case .invitesChanged: invites.save()
@@ -105,8 +111,7 @@ package final class NodeComponents {
         case .versionMismatch(let mismatch): log?.record(mismatch)
         case .inviteOpened(let request, _), .inviteRefused(let request, _), .joined(let request),
             .joinFailed(let request, _), .invitedBack(let request, _), .removed(let request, _),
-            .left(let request), .completed(let request, _), .readReady(let request, _),
-            .interestsSettled(let request, _):
+            .left(let request), .readReady(let request, _), .interestsSettled(let request, _):
             port.answer(request, with: event)
         }
     }

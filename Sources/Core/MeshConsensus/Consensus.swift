@@ -24,7 +24,7 @@ package struct Consensus<Machine: StateMachine>: ~Copyable, Sendable {
         seed: UInt64,
         now: Instant
     ) {
-        let log: ReplicatedLog = ReplicatedLog(
+        var log: ReplicatedLog = ReplicatedLog(
             owner: process,
             genesisPolicy: configuration.genesisPolicy,
             machine: machine,
@@ -33,6 +33,7 @@ package struct Consensus<Machine: StateMachine>: ~Copyable, Sendable {
             retention: configuration.retention,
             now: now
         )
+        log.formerWrite = configuration.formerWrite
         core = Coordinator(
             Context(
                 configuration: configuration,
@@ -87,6 +88,14 @@ package struct Consensus<Machine: StateMachine>: ~Copyable, Sendable {
 
     /// Whether the recovered state may lack something, so that the process has no vote of its own yet.
     package var isStale: Bool { core.context.log.isStale }
+    /// The members whose predecessors had a final command that their own state lacks.
+    package var forgetfulMembers: [ProcessID] {
+        (view?.members ?? []).map(\.process).filter {
+            $0 == core.context.me
+                ? core.context.log.lacksFormerWrite
+                : core.context.peers[$0.tag]?.lacksFormerWrite == true
+        }
+    }
     /// Whether the process has stepped aside, because its last write has failed or hangs.
     package var isHalted: Bool { core.context.log.isHalted }
 

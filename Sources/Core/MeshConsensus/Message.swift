@@ -26,8 +26,10 @@ struct MessageHeader: Hashable, Sendable {
     static let stale: UInt16 = 8
     /// A blob follows the header, with fields of a later version that a receiver may skip.
     static let extended: UInt16 = 16
+    /// The sender's log lacks a final command that its predecessor without a disk had.
+    static let forgetful: UInt16 = 32
     /// All flags that this version defines.
-    static let known: UInt16 = 0xff00 | forwarded | elided | notice | stale | extended
+    static let known: UInt16 = 0xff00 | forwarded | elided | notice | stale | extended | forgetful
     /// The high byte of the flags is the time that the sender's disk takes, in this unit.
     static let diskDelayUnit: Duration = .milliseconds(16)
 

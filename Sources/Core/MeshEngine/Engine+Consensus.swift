@@ -66,6 +66,8 @@ extension Engine {
         case .refused: transition(.failed(nil), now: now)
         case .estranged:
             runtime?.follow(roster, now: now)
+        case .applied(let position, let command, _) where command.requiresPrimary:
+            if runtime?.noteFinalWrite(at: position) == true, lifecycle.isMember { storeRecord() }
         case .applied, .stateReplaced, .linkShaky:
             break  // The room is observed once the batch is through, and beacons follow the view.
         }
@@ -108,7 +110,8 @@ extension Engine {
         events.append(.view(summary))
         reviewPlayback(now: now)
         runtime.follow(roster, now: now)
-        if runtime.noteVoters(), lifecycle.isMember { storeRecord() }
+        let changes: [Bool] = [runtime.noteVoters(), runtime.noteLastWrite()]
+        if changes.contains(true), lifecycle.isMember { storeRecord() }
         guard runtime.isUsable else { return }
         guard lifecycle.isMember else { return transition(.usable, now: now) }
         // A node that has waited for a majority is in its first view only now.

@@ -35,6 +35,8 @@ package struct MissingQuorum: Sendable {
     package let areServers: Bool
     /// Whether the voters have no disks, so that a restart loses their votes and their state.
     package let areDiskless: Bool
+    /// Whether ``nodes`` are present, but have lost final writes, so that only an adoption helps.
+    package var haveLostWrites: Bool = false
 }
 
 /// One pair in figures.
@@ -143,6 +145,16 @@ extension Engine {
     /// `nil` if this side is primary, or hears enough voters to become that.
     package var missingQuorum: MissingQuorum? {
         guard let runtime, let gap = runtime.consensus.quorumGap else { return nil }
+        let forgetful: [NodeID] = runtime.membersWithLostWrites
+        if !forgetful.isEmpty, runtime.membersMissingForRevival(in: roster)?.isEmpty == true {
+            return MissingQuorum(
+                nodes: forgetful,
+                count: 0,
+                areServers: false,
+                areDiskless: true,
+                haveLostWrites: true
+            )
+        }
         let voters: [NodeID] = nodes(voting: gap.voters)
         // When too many votes have ended with their processes, only the return of all members helps.
         let absent: [NodeID] =

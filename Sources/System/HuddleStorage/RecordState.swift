@@ -6,23 +6,24 @@ import MeshWire
 /// The `state` field of a room's record.
 ///
 /// ```
-/// genesis policy · 5 · format u8 (18) · hasPolicy u8 (· policy) · hasDurableVoters u8 ·
+/// genesis policy · 5 · format u8 (19) · hasPolicy u8 (· policy) · hasDurableVoters u8 · witnessedWrite 24 ·
 /// [2 · roster | 3 · roster, if the node has a database | FF · removals, if it was removed or has left]
 /// ```
 /// Format 1 ends after the policy, or is empty. Formats 2 to 10 lack the 5 and their number, and format 11 may
 /// have `4 · 1` in their place. Before format 13, the genesis policy was the room's policy. Format 17 adds
-/// `hasDurableVoters`.
+/// `hasDurableVoters`, and format 19 `witnessedWrite`.
 struct RecordState {
     /// The format of the record and of the room's database.
     ///
     /// A version refuses any later one, whose database it would take for damaged.
-    private static let format: UInt8 = 18
+    private static let format: UInt8 = 19
 
     var genesisPolicy: MeshConsensus.PartitionPolicy = .available
     /// `nil` if nobody has chosen one.
     var policy: MeshConsensus.PartitionPolicy?
     var roster: Roster?
     var hasDurableVoters: Bool = false
+    var witnessedWrite: Position = .zero
     /// Whether the node stores the room in a database, so that a missing one is damage.
     var isDurable: Bool = false
     var isEvicted: Bool = false
@@ -40,6 +41,7 @@ struct RecordState {
         writer.write([5, Self.format, policy == nil ? 0 : 1])
         policy?.encode(into: &writer)
         writer.write(UInt8(hasDurableVoters ? 1 : 0))
+        writer.write(witnessedWrite)
         guard !isEvicted else {
             return writer.bytes + [0xff] + removals
         }
@@ -54,6 +56,7 @@ extension RecordState {
         policy = room.record.policy
         roster = room.record.roster
         hasDurableVoters = room.record.hasDurableVoters
+        witnessedWrite = room.record.witnessedWrite
         self.isDurable = isDurable
         isEvicted = room.standing != .member
         removals = room.encodedRemovals
@@ -69,6 +72,7 @@ extension RecordState {
         )
         record.roster = roster
         record.hasDurableVoters = hasDurableVoters
+        record.witnessedWrite = witnessedWrite
         record.genesisPolicy = genesisPolicy
         return isEvicted
             ? StoredRoom(former: record, encodedRemovals: removals) : StoredRoom(member: record)
@@ -91,6 +95,7 @@ extension RecordState {
                 policy = try reader.readFlag() ? .init(reading: &reader) : nil
             }
             if storedFormat >= 17 { hasDurableVoters = try reader.readFlag() }
+            if storedFormat >= 19 { witnessedWrite = try reader.readPosition() }
             guard reader.remaining > 0 else { return }
             tag = try reader.read()
         }

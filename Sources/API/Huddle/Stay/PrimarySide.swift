@@ -43,9 +43,26 @@ package struct PrimarySide {
         guard !isReuniting else {
             return "wait for that; until then, read the local copy and write with 'mergeable: true'"
         }
+        guard !needsAdoption else {
+            return "call Room.adoptPrimary() to go on without those writes"
+        }
         return "reconnect the missing members; until then, read the local copy and write with "
             + "'mergeable: true', or call Room.adoptPrimary() if they are gone for good"
     }
+
+    /// The same for the command line.
+    private var commandAdvice: String {
+        guard !isReuniting else {
+            return
+                "wait for that, which 'huddle status' follows; until then, read with --local and "
+                + "write with --mergeable"
+        }
+        guard !needsAdoption else { return "run 'huddle adopt' to go on without those writes" }
+        return "reconnect the missing members; until then, read with --local and write with "
+            + "--mergeable, or run 'huddle adopt' if they are gone for good"
+    }
+
+    private var needsAdoption: Bool { missingQuorum?.haveLostWrites == true }
 
     /// Whether the members that this side needs are in reach, so that an adoption would be wrong.
     private var isReuniting: Bool { transfer != nil || missingQuorum == nil }
@@ -62,11 +79,7 @@ package struct PrimarySide {
             .suspended,
             "\(outcome): \(shortage)",
             hint: advice,
-            commandHint: isReuniting
-                ? "wait for that, which 'huddle status' follows; until then, read with --local and "
-                    + "write with --mergeable"
-                : "reconnect the missing members; until then, read with --local and write with "
-                    + "--mergeable, or run 'huddle adopt' if they are gone for good"
+            commandHint: commandAdvice
         )
         error.mayTakeEffect = failure == .refused(.inDoubt)
         return error
@@ -104,6 +117,9 @@ extension MissingQuorum {
     /// Says whom a side waits for, such as "1 of the servers ada, bob"; `names` are those of its nodes.
     package func describe(names: [String]) -> String {
         let list: String = names.joined(separator: ", ")
+        guard !haveLostWrites else {
+            return "an adoption, because acknowledged writes were lost in the restart of \(list)"
+        }
         let noun: String = areServers ? "server" : "member"
         guard names.count >= count else {
             return "\(count) more \(noun)\(count == 1 ? "" : "s")"

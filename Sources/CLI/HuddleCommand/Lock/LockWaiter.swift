@@ -81,8 +81,11 @@ struct LockWaiter {
             } else if status.room?.isPrimary != true {
                 let missing: String =
                     status.room?.waitsFor?.text.map { ", which needs \($0.printable)" } ?? ""
+                let condition: String =
+                    status.room?.waitsFor?.haveLostWrites == true
+                    ? "to go on without those writes" : "if its members are gone for good"
                 notify(
-                    "waiting for the room's primary side\(missing); if its members are gone for good, run 'huddle adopt'"
+                    "waiting for the room's primary side\(missing); \(condition), run 'huddle adopt'"
                 )
             } else if isatty(2) == 1 {
                 notify("waiting for the lock '\(invocation.operands[0].printable)'")

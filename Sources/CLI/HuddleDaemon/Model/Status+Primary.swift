@@ -23,6 +23,10 @@ extension Status.Room {
                 "if this lasts, run 'huddle doctor' on each of them"
             )
         }
+        let wait: String = "\(problem): it waits for \(waitsFor.text ?? "more voters")"
+        guard waitsFor.haveLostWrites != true else {
+            return (wait, "run 'huddle adopt' to go on without those writes")
+        }
         let isOne: Bool = waitsFor.count == 1 && waitsFor.members.count == 1
         let fix: String =
             isOne
@@ -31,9 +35,6 @@ extension Status.Room {
         let caveat: String =
             "; the room has no disks, so a node that restarts has lost its vote and any writes that "
             + "only it had"
-        return (
-            "\(problem): it waits for \(waitsFor.text ?? "more voters")",
-            waitsFor.areDiskless == true ? fix + caveat : fix
-        )
+        return (wait, waitsFor.areDiskless == true ? fix + caveat : fix)
     }
 }

@@ -94,6 +94,8 @@ package struct Status: Codable, Sendable {
         package let areServers: Bool
         /// Present if the room has no disks.
         package var areDiskless: Bool?
+        /// Present if the members are there, but have lost writes in a restart.
+        package var haveLostWrites: Bool?
         /// The same in words; a node of version 1 has none.
         package var text: String?
     }

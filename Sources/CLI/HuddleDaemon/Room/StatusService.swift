@@ -149,6 +149,7 @@ struct StatusService: Sendable {
                 members: voters,
                 areServers: missing.areServers,
                 areDiskless: missing.areDiskless ? true : nil,
+                haveLostWrites: missing.haveLostWrites ? true : nil,
                 text: missing.describe(names: voters.map(\.name))
             )
         }

@@ -19,6 +19,8 @@ struct Link: Sendable {
     private var stallExpiry: Instant = .zero
     /// Whether the process last said that its disk may have lost something.
     var isStale: Bool = false
+    /// Whether the process last said that it lacks a final command that its predecessor had.
+    var lacksFormerWrite: Bool = false
     var isShaky: Bool = false
     /// Whether the process's host has reported a closed port since the last packet.
     var isPortClosed: Bool = false

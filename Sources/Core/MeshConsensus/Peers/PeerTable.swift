@@ -61,6 +61,7 @@ struct PeerTable: Sendable {
         var wasSuspectedFalsely: Bool = false
         links.update(inbound.sender.tag) {
             $0.isStale = inbound.has(MessageHeader.stale)
+            $0.lacksFormerWrite = inbound.has(MessageHeader.forgetful)
             wasSuspectedFalsely = $0.recordPacket(isDirect: !inbound.isRelayed, now: now)
         }
         return wasSuspectedFalsely

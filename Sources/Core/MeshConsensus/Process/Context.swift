@@ -201,9 +201,10 @@ struct Context: Sendable {
     private func encode(_ message: Message, to: ProcessID, epoch: Epoch, flags: UInt16) -> [UInt8] {
         let delay: Double = log.diskDelay(now: now) / MessageHeader.diskDelayUnit
         let stale: UInt16 = log.isStale ? MessageHeader.stale : 0
+        let forgetful: UInt16 = log.lacksFormerWrite ? MessageHeader.forgetful : 0
         return message.encoded(
             MessageHeader(
-                flags: flags | stale | UInt16(delay) << 8,
+                flags: flags | stale | forgetful | UInt16(delay) << 8,
                 sender: me.tag,
                 receiver: to.tag,
                 epoch: epoch,

@@ -34,6 +34,8 @@ struct ReplicatedLog: Sendable {
     ///
     /// It ends in a primary view, whose log has all that was committed.
     private(set) var isStale: Bool = false
+    /// See ``ConsensusConfiguration/formerWrite``; a primary view has either kept it or given it up.
+    var formerWrite: Position?
     /// The promise on the disk at the restart, until this process is in a primary view.
     private var recoveredPromise: Epoch?
     /// The entry after which a joiner needs the log, once it has fetched a large snapshot.
@@ -66,6 +68,11 @@ struct ReplicatedLog: Sendable {
     /// Whether nothing above the view was promised, so that its entries may be acknowledged.
     var isActive: Bool { view?.epoch == promised }
     var isViewCommitted: Bool { view.map { commit >= $0.start.index } ?? false }
+
+    /// Whether the applied state lacks a final command that a predecessor without a disk had.
+    var lacksFormerWrite: Bool {
+        formerWrite.map { $0 > max(replica.primary.elected, replica.primary.adopted) } ?? false
+    }
 
     // Testing `displayed` first avoids copying a whole replica.
     var showsLostBranch: Bool { displayed != nil }
@@ -202,7 +209,10 @@ struct ReplicatedLog: Sendable {
         )
         require(commit <= head, "committed entries are missing from a new view")
         (view, viewSince) = (next, now)
-        if next.primary, next.contains(owner) { (isStale, recoveredPromise) = (false, nil) }
+        guard next.primary, next.contains(owner) else { return }
+        isStale = false
+        recoveredPromise = nil
+        formerWrite = nil
     }
 
     /// Cuts the log where a new view starts.

@@ -19,6 +19,7 @@ extension Consensus where Machine == RoomState {
         settings.genesisPolicy = record.genesisPolicy
         settings.paces = CommandType.paces
         settings.verifiesOwnCommands = false
+        settings.formerWrite = record.witnessedWrite
         settings.retention = configuration.retention
         configuration.consensus(&settings)
         let verifier: any SignatureVerifier = configuration.verifier

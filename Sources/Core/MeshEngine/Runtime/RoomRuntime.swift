@@ -27,6 +27,7 @@ final class RoomRuntime {
     private(set) var standing: PolicyTracker
     /// The view that this process has last tried to make primary by itself.
     private var revivedView: Epoch?
+    private var witness: WriteWitness
 
     init(
         record: RoomRecord,
@@ -41,6 +42,7 @@ final class RoomRuntime {
         self.identity = identity
         self.configuration = configuration
         base = record
+        witness = WriteWitness(recorded: record.witnessedWrite)
         submitter = Submitter(origin: Origin(process))
         standing = PolicyTracker(chosen: record.policy)
         consensus = Consensus(
@@ -90,6 +92,7 @@ final class RoomRuntime {
         record.policy = standing.chosen
         if consensus.genesis != nil { record.genesisPolicy = consensus.genesisPolicy }
         record.isTemporary = process.kind == .temporary
+        record.witnessedWrite = witness.recorded
         return record
     }
 
@@ -104,6 +107,18 @@ final class RoomRuntime {
         guard consensus.isUsable, knowsVoters else { return false }
         let areDurable: Bool = consensus.required.contains(where: \.isDurable)
         return exchange(&base.hasDurableVoters, with: areDurable) != areDurable
+    }
+
+    /// Notes a final command that was applied, and returns whether the record has changed by that.
+    func noteFinalWrite(at position: Position) -> Bool {
+        guard process.kind == .ephemeral, consensus.isPrimary, consensus.view?.isDurable == false
+        else { return false }
+        return witness.didApply(at: position)
+    }
+
+    /// Notes the final commands of the view that has ended, and returns whether the record has changed by that.
+    func noteLastWrite() -> Bool {
+        witness.didChangeView(primaryState: consensus.isPrimary ? consensus.applied : nil)
     }
 
     /// Whether this side has lost the room's state in a restart, and other members keep it on disks.
@@ -158,13 +173,22 @@ final class RoomRuntime {
 
     /// As leader, makes a view primary whose missing votes ended with processes that had no disk.
     ///
-    /// With all members in the view, no other side can be primary, and no better log exists.
+    /// With all members in the view, no other side can be primary, and no better log exists. If that
+    /// log lacks a final write, only a person may decide to go on without it.
     func revive(with roster: Roster?, now: Instant) {
         guard consensus.role == .leader, consensus.isCutOff, let view = consensus.view,
-            view.epoch != revivedView, membersMissingForRevival(in: roster)?.isEmpty == true
+            view.epoch != revivedView, membersMissingForRevival(in: roster)?.isEmpty == true,
+            membersWithLostWrites.isEmpty
         else { return }
         revivedView = view.epoch
         consensus.adoptPrimary(now: now)
+    }
+
+    /// The members that had final writes before their restart, which this side's state lacks.
+    ///
+    /// If all members have restarted, there is no outdated state to mislead anybody, and the room begins anew.
+    var membersWithLostWrites: [NodeID] {
+        knowsVoters ? consensus.forgetfulMembers.map(\.nodeID) : []
     }
 
     /// Whether no member that has voted lately has a disk.
