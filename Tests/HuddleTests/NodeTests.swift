@@ -46,6 +46,21 @@ extension Node {
         return try read { try $0.rooms.record()?.addresses }
     }
 
+    /// Returns whether an answer that was held back arrives on this node's thread.
+    fileprivate func answersOnOwnThread() async -> Bool {
+        let gate = AnswerGate(port: driver, storage: RoomStorage(nil, database: nil))
+        let thread = pthread_self()
+        let request = driver.takeRequest()
+        return await withCheckedContinuation { continuation in
+            let waiter = RequestTable.Waiter.completion { _ in
+                continuation.resume(returning: pthread_self() == thread)
+            }
+            driver.submit(.finishResuming, as: request, timeout: nil, waiter: waiter)
+            gate.closeUntilSaved()
+            gate.answer(request, with: .left(request))
+        }
+    }
+
     nonisolated var address: SocketAddress { SocketAddress(127, 0, 0, 1, port: port) }
 
     /// Joins the room of `host` with a new code of it.
@@ -108,6 +123,7 @@ struct NodeTests {
         try await session.values.set("seat", to: [1])
         let after = try await node.read { try $0.rooms.record()?.witnessedWrite }
         #expect(after ?? .zero > before ?? .zero)
+        #expect(await node.answersOnOwnThread())
         await guest.stop()
         await node.stop()
     }

@@ -20,18 +20,18 @@ final class AnswerGate {
     /// Holds answers until the disk has finished the operations so far, or turns out to hang.
     func closeUntilSaved() {
         pendingSaves += 1
-        _ = port.spawn { [self] _ in
-            await storage.flush()
-            pendingSaves -= 1
-            guard pendingSaves == 0 else { return }
-            for answer in exchange(&held, with: []) {
-                port.answer(answer.request, with: answer.event)
-            }
-        }
+        _ = port.spawn { _ in await self.openWhenSaved() }
     }
 
     func answer(_ request: RequestID, with event: Event) {
         guard pendingSaves > 0 else { return port.answer(request, with: event) }
         held.append((request, event))
+    }
+
+    private func openWhenSaved() async {
+        await storage.flush()
+        pendingSaves -= 1
+        guard pendingSaves == 0 else { return }
+        for answer in exchange(&held, with: []) { port.answer(answer.request, with: answer.event) }
     }
 }
