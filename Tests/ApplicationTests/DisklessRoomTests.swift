@@ -137,6 +137,20 @@ struct DisklessRoomTests {
         try await expectAdoption(on: 2, stage)
     }
 
+    @Test("a holder that stops notes its last write, although its view has not ended")
+    func stoppedHolder() async throws {
+        let stage = try await Stage(3)
+        try await stage.run(0) { try await $0.values.set("earlier", to: [1]) }
+        await stage.isolate(2, waiting: 0)
+        #expect(try await sellsSeat(on: 0, stage))
+        await stage.members[1].kill()
+        try await stage.members[0].stop()
+        stage.simulation.network.heal()
+        for index in [0, 1] { try await stage.restart(index) }
+        await stage.advance(10)
+        try await expectAdoption(on: 2, stage)
+    }
+
     @Test("a member that wrote nothing while it was alone restarts without an adoption")
     func nothingLost() async throws {
         let stage = try await Stage(2)

@@ -160,7 +160,9 @@ extension Engine {
                 scheduleRecord(now: now)
                 discovery.hurry(now: now)
             case .flushMessages: messaging.prepareToLeave()
-            case .leaveView: runtime?.leave(isFinal: keeper?.hasResigned == true, now: now)
+            case .leaveView:
+                if runtime?.noteLastWrite() == true { storeRecord() }
+                runtime?.leave(isFinal: keeper?.hasResigned == true, now: now)
             case .closeRoom: closeRoom(now: now)
             }
         }

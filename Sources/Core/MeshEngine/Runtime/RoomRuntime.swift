@@ -116,7 +116,7 @@ final class RoomRuntime {
         return witness.didApply(at: position)
     }
 
-    /// Notes the final commands of the view that has ended, and returns whether the record has changed by that.
+    /// Notes the last final command of a view that ends for this node, and returns whether the record has changed by that.
     func noteLastWrite() -> Bool {
         witness.didChangeView(primaryState: consensus.isPrimary ? consensus.applied : nil)
     }

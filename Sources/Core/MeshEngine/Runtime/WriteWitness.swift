@@ -4,7 +4,7 @@ import MeshWire
 ///
 /// After a restart, that position shows whether the other members lack a write that only this node had.
 /// Storing it for every write would be as slow as a database. So it is stored for the first write in a
-/// view, which no member outside that view has, and for the last one when the view ends.
+/// view, which no member outside that view has, and for the last one when the view ends or the node stops.
 struct WriteWitness {
     private(set) var recorded: Position
     private var latest: Position
