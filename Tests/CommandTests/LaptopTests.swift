@@ -104,7 +104,8 @@ struct LaptopTests {
         try room[1].eventually("huddle status | grep \"\(loss); run 'huddle adopt'\"")
         let refused = try room[1].run("values", "set", "seat", "bob", "--if-absent")
         #expect(refused.code != 0 && refused.errors.contains(loss), "\(refused.errors)")
-        try room[1].shell("huddle adopt && huddle values set seat bob --if-absent")
+        #expect(try room[1].shell("huddle adopt").contains("without those that were lost"))
+        try room[1].shell("huddle values set seat bob --if-absent")
     }
 
     @Test("members without disks that restart remember that the room has one")

@@ -88,6 +88,9 @@ enum AdoptCommand {
     static func run(_ invocation: Invocation) async throws(Failure) -> Int32 {
         try invocation.run(.adoptPrimary) { (answer: Adoption) in
             let others: String = (answer.members ?? []).joined(separator: ", ").printable
+            guard answer.gaveUpWrites != true else {
+                return "the room takes writes again, without those that were lost in the restart"
+            }
             return answer.wasPrimary
                 ? "this partition is already the primary; nothing to do"
                 : "this partition is now the primary: this node "

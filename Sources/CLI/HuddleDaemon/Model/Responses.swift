@@ -39,6 +39,8 @@ package struct Adoption: Codable, Sendable {
     package let wasPrimary: Bool
     /// The other members on this side.
     package var members: [String]?
+    /// Present if the room has given up writes that were lost in a restart.
+    package var gaveUpWrites: Bool?
 }
 
 /// The response to `down`.

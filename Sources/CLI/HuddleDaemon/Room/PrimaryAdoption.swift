@@ -1,6 +1,7 @@
 import Huddle
 import HuddleClient
 import HuddleStorage
+import MeshEngine
 import MeshWire
 
 /// Makes this side of a partition the primary one.
@@ -16,13 +17,16 @@ struct PrimaryAdoption {
     func run() async throws -> Adoption {
         let deadline: Instant = node.instant + Self.adoptionTimeout
         var lastAttempt: Instant?
+        let hasLostWrites: Bool =
+            await node.read(\.stay.primary.missingQuorum)?.haveLostWrites == true
         while node.instant < deadline {
             let room: Room = try await node.requireRoom()
             if await isPrimary(room, confirmedBy: deadline) {
                 let others: [Member] = await room.members.filter { $0.isPresent && !$0.isLocal }
                 return Adoption(
                     wasPrimary: lastAttempt == nil,
-                    members: others.map { $0.node.displayName($0.name) }
+                    members: others.map { $0.node.displayName($0.name) },
+                    gaveUpWrites: hasLostWrites ? true : nil
                 )
             }
             if lastAttempt.map({ node.instant - $0 >= Self.adoptionRetry }) ?? true {
