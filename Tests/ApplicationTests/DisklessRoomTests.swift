@@ -88,7 +88,7 @@ struct DisklessRoomTests {
                 return "\(error)"
             }
         }
-        #expect(problem.contains("acknowledged writes were lost in the restart of"), "\(problem)")
+        #expect(problem.contains("writes were lost in the restart of"), "\(problem)")
         try await stage.run(index) { _ in try await Room.current().adoptPrimary() }
         await stage.advance(3)
         #expect(try await sellsSeat(on: index, stage))
@@ -148,6 +148,33 @@ struct DisklessRoomTests {
         stage.simulation.network.heal()
         for index in [0, 1] { try await stage.restart(index) }
         await stage.advance(10)
+        try await expectAdoption(on: 2, stage)
+    }
+
+    @Test(
+        "a follower notes a write whose commit it never heard of",
+        arguments: [0.0, 5.0],
+        [true, false]
+    )
+    func unconfirmedHolder(secondsAfterCrash: Double, leaderSells: Bool) async throws {
+        let stage = try await Stage(3)
+        stage.simulation.network.set(delay: .milliseconds(100))
+        await stage.advance(5)
+        try await stage.run(0) { try await $0.values.set("earlier", to: [1]) }
+        await stage.advance(1)
+        await stage.isolate(2, waiting: 0)
+        let (leader, network) = (stage.members[0], stage.simulation.network)
+        let follower = stage.members[1]
+        try await stage.run(leaderSells ? 0 : 1) { session in
+            try await session.values.set("seat", to: [0], if: .absent)
+            network.partition([leader], [follower])
+            await leader.kill()
+        }
+        await stage.advance(secondsAfterCrash)
+        try await follower.stop()
+        network.heal()
+        for index in [0, 1] { try await stage.restart(index) }
+        await stage.advance(15)
         try await expectAdoption(on: 2, stage)
     }
 

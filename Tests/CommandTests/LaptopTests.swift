@@ -100,7 +100,7 @@ struct LaptopTests {
         )
         try room[1].shell("huddle fault clear")
         try room[0].eventually("huddle up --detach --loopback --ephemeral")
-        let loss = "acknowledged writes were lost in the restart of ada"
+        let loss = "writes were lost in the restart of ada"
         try room[1].eventually("huddle status | grep \"\(loss); run 'huddle adopt'\"")
         let refused = try room[1].run("values", "set", "seat", "bob", "--if-absent")
         #expect(refused.code != 0 && refused.errors.contains(loss), "\(refused.errors)")

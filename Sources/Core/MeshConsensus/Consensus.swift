@@ -263,6 +263,12 @@ package struct Consensus<Machine: StateMachine>: ~Copyable, Sendable {
     package var applied: Position { core.context.log.applied }
     /// The last position of the log.
     package var head: Position { core.context.log.chain.headPosition }
+    /// The position of the last final command in the log, unless that is applied.
+    package var lastUnappliedFinal: Position? {
+        let applied: UInt64 = core.context.log.replica.applied.index
+        return core.context.log.chain.entries.reversed().prefix { $0.position.index > applied }
+            .first { $0.command?.requiresPrimary == true }?.position
+    }
     /// The hash of the log up to ``head``.
     package var headHash: Digest { core.context.log.chain.headHash }
     /// The hash of the log up to ``applied``.

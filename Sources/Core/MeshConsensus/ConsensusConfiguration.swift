@@ -42,7 +42,7 @@ package struct ConsensusConfiguration: Sendable {
     package var paces: [UInt16: RateLimit] = [:]
     /// Whether a process checks the signatures of the commands that its own caller submits.
     package var verifiesOwnCommands: Bool = true
-    /// The position of a final command that a predecessor without a disk had applied, or zero.
+    /// The position of a final command that a predecessor without a disk had in its log, or zero.
     package var formerWrite: Position = .zero
 
     /// The defaults for `room`.

@@ -120,7 +120,7 @@ package struct RoomRecord: Sendable {
     package var roster: Roster?
     /// Whether the room's voters had disks when this node last knew of them.
     package var hasDurableVoters: Bool = false
-    /// A final write that this node has applied while no voter had a disk, or zero.
+    /// A final write that this node had in its log while no voter had a disk, or zero.
     package var witnessedWrite: Position = .zero
     /// Whether the membership ends with the process, so that the record must not reach a disk.
     package var isTemporary: Bool = false

@@ -118,7 +118,7 @@ extension MissingQuorum {
     package func describe(names: [String]) -> String {
         let list: String = names.joined(separator: ", ")
         guard !haveLostWrites else {
-            return "an adoption, because acknowledged writes were lost in the restart of \(list)"
+            return "an adoption, because writes were lost in the restart of \(list)"
         }
         let noun: String = areServers ? "server" : "member"
         guard names.count >= count else {

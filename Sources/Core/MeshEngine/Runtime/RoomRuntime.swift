@@ -109,16 +109,18 @@ final class RoomRuntime {
         return exchange(&base.hasDurableVoters, with: areDurable) != areDurable
     }
 
-    /// Notes a final command that was applied, and returns whether the record has changed by that.
+    /// Notes a final command in the log, and returns whether the record has changed by that.
     func noteFinalWrite(at position: Position) -> Bool {
-        guard process.kind == .ephemeral, consensus.isPrimary, consensus.view?.isDurable == false
-        else { return false }
-        return witness.didApply(at: position)
+        process.kind == .ephemeral && consensus.view?.isDurable == false
+            && witness.didLog(at: position)
     }
 
     /// Notes the last final command of a view that ends for this node, and returns whether the record has changed by that.
     func noteLastWrite() -> Bool {
-        witness.didChangeView(primaryState: consensus.isPrimary ? consensus.applied : nil)
+        // The leader may have answered a command before this node heard that it has committed.
+        let isFirst: Bool = consensus.lastUnappliedFinal.map(noteFinalWrite) ?? false
+        return witness.didEndView(primaryHead: consensus.isPrimary ? consensus.head : nil)
+            || isFirst
     }
 
     /// Whether this side has lost the room's state in a restart, and other members keep it on disks.

@@ -15,16 +15,17 @@ struct WriteWitness {
     }
 
     /// Notes a final write, and returns whether the record has changed by that.
-    mutating func didApply(at position: Position) -> Bool {
-        latest = position
-        return position.epoch != recorded.epoch && record()
+    mutating func didLog(at position: Position) -> Bool {
+        // A node that catches up with an outdated state sees earlier writes again.
+        latest = max(latest, position)
+        return latest.epoch != recorded.epoch && record()
     }
 
-    /// Notes a new view, and returns whether the record has changed by that.
+    /// Notes the end of a view, and returns whether the record has changed by that.
     ///
-    /// `primaryState` is the applied position if the view is primary. The room has given up whatever lies beyond it.
-    mutating func didChangeView(primaryState: Position?) -> Bool {
-        if let primaryState, latest > primaryState { latest = .zero }
+    /// `primaryHead` is the end of the log if the present view is primary. The room has given up whatever lies beyond it.
+    mutating func didEndView(primaryHead: Position?) -> Bool {
+        if let primaryHead, latest > primaryHead { latest = .zero }
         return record()
     }
 
