@@ -125,6 +125,32 @@ import Testing
         }
     }
 
+    @Test(
+        "a distant publisher that is cut off sends to everyone before it suspects anybody",
+        arguments: [0, 1000, 2000]
+    )
+    func distantPublisher(millisecondsAfterHeal: Int) async throws {
+        try await Cluster.room(of: 3) { cluster in
+            var distant = LinkConditions()
+            for delay in [10, 20, 40, 80, 160, 320, 640] {
+                distant.delay = .milliseconds(delay)
+                for other in [0, 1] {
+                    cluster.simulation.network.set(distant, between: other, and: 2)
+                }
+                try await cluster.run(for: .seconds(5))
+            }
+            let publisher = try cluster.program(on: 2)
+            for _ in 0..<3 { try await Self.publish("early", with: publisher, in: cluster) }
+            cluster.isolate(2)
+            let inbox = try await Inbox(on: 0, of: cluster, ["channel": "c"])
+            cluster.isolate(nil)
+            try await cluster.run(for: .milliseconds(millisecondsAfterHeal))
+            try await Self.publish("late", with: publisher, in: cluster)
+            try await cluster.run(for: .seconds(15))
+            #expect(inbox.texts == ["late"])
+        }
+    }
+
     @Test("a subscriber on the publisher's node does not wait for members that are cut off")
     func pulledCable() async throws {
         try await Cluster.room(of: 3) { cluster in

@@ -1,5 +1,6 @@
 import MeshConsensus
 import MeshMessaging
+import MeshTransport
 package import MeshWire
 
 // Connects ``InterestRouter`` to the links, and shows publishers what it knows.
@@ -12,6 +13,19 @@ extension Engine {
         hasStalled(now: now) || interests.peers.current(of: process)?.covers(channel) != false
             // A distant member can delay the new view for longer than a subscriber waits for this node.
             || runtime?.consensus.isChangingView == true
+            || hearsNobody(now: now)
+    }
+
+    /// Returns whether the whole view is silent.
+    ///
+    /// On a slow link, a node that is cut off takes longer to suspect the others than a subscriber waits for it.
+    private func hearsNobody(now: Instant) -> Bool {
+        func isHeard(_ member: ProcessID) -> Bool {
+            endpoint.lastHeard(of: member.nodeID) ?? .distantPast > now - InterestRouter.leastMargin
+        }
+        // The leader comes first, because a follower rarely hears anybody else.
+        guard let view, view.leader.map(isHeard) != true else { return false }
+        return !view.members.contains { isHeard($0.process) }
     }
 
     /// Returns whether ``InterestCommand/refresh(_:)`` would ask anybody.
@@ -41,6 +55,8 @@ extension Engine {
     }
 
     mutating func advanceInterests(now: Instant) {
+        // What the members read may change unseen, even if the silence ends before the view does.
+        if hearsNobody(now: now) { interests.didStall() }
         interests.advance(endpoint: &endpoint, now: now, into: events)
     }
 

@@ -9,6 +9,9 @@ struct InterestRouter: Sendable {
     /// How long a refresh waits for a peer, besides its round trips.
     private static let refreshTimeout: Duration = .milliseconds(200)
 
+    /// The shortest time that a subscriber waits for a publisher that is silent.
+    static let leastMargin: Duration = .seconds(1)
+
     private(set) var own: InterestAdvertiser = InterestAdvertiser()
     private(set) var peers: PeerInterests = PeerInterests()
     private var backlogs: BacklogTracker = BacklogTracker()
@@ -22,7 +25,7 @@ struct InterestRouter: Sendable {
     /// By this time after a peer's silence or a change of view, the other side has changed its view too.
     ///
     /// A side with several members needs some round trips to agree.
-    private var detectionMargin: Duration { .seconds(1) + longestRoundTrip * 3 }
+    private var detectionMargin: Duration { Self.leastMargin + longestRoundTrip * 3 }
 
     mutating func didInstallView(others: [ProcessID], roundTrip: Duration, now: Instant) {
         members = others
@@ -31,7 +34,7 @@ struct InterestRouter: Sendable {
         peers.invalidate()
     }
 
-    /// Notes that this process has not run for so long that the others may have dropped it.
+    /// Notes that this process has not run, or heard nobody, for so long that the others may have dropped it.
     mutating func didStall() { peers.invalidate() }
 
     mutating func didConnect(_ node: NodeID, isResumed: Bool) {
